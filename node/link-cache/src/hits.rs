@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use stint_idgen::Key;
 
-/// A prime, so that keys with a common step use all counters.
+/// The number of counters. It is a prime, so that evenly spaced link keys still spread over all counters.
 const COUNTERS: u16 = 65_521;
 
 #[derive(Debug)]

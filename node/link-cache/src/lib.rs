@@ -25,15 +25,16 @@ use stint_model::ports::clock::Clock;
 use self::hits::Hits;
 use stint_model::domain::packed_link::{pack, unpack};
 
-/// How long a floor is kept: much longer than any read of the store may take.
+/// How long a changed link's floor (its lowest acceptable version) is kept: much longer than any read of the store may
+/// take.
 const FLOOR_KEPT: Duration = Duration::from_mins(1);
 
 /// How long a link is used after it was last known to be current, unless `cache.l1_ttl` is set.
 const UNCONFIRMED_FOR: Duration = Duration::from_secs(30);
-/// Even a confirmed link is read again after this time, because changes with SQL aren't in the change record.
+/// No link stays cached longer than this, because nodes aren't told of changes that are made directly with SQL.
 const MAX_AGE: Duration = Duration::from_hours(1);
-/// A packed link below this many bytes counts as one entry. Longer links count as several, so that
-/// the cache's memory is limited.
+/// A serialized link below this many bytes counts as one entry. Longer links count as several, so that the cache's
+/// memory is limited.
 const BYTES_PER_ENTRY: usize = 256;
 /// How many links are also kept unpacked. They take about 6 MB.
 const POPULAR_LINKS: usize = 16_384;
@@ -66,7 +67,7 @@ struct Entry {
     weight: u64,
 }
 
-/// A link's version, the time at which it was stored, and the link.
+/// A serialized cache entry: the link's version, the time at which it was cached, and the link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Packed(Box<[u8]>);
 
@@ -170,7 +171,8 @@ impl MemoryLinkCache {
         self.popular.remove(&key);
     }
 
-    /// Removes everything except the floors, because cached changes may have been undone.
+    /// Empties the cache, because a failover may have undone cached changes. Each link's floor (its lowest acceptable
+    /// version) stays.
     pub fn clear(&self) {
         let _floors = self.floors.lock();
         // A read in progress can still cache a link from a replaced primary, and no change would evict it. So links
@@ -187,12 +189,12 @@ impl MemoryLinkCache {
         self.floors.lock().get(key)
     }
 
-    /// The key of an alias. An alias always keeps its key.
+    /// The cached link key for an alias. This mapping never changes.
     pub fn alias(&self, alias: &(impl AsRef<[u8]> + ?Sized)) -> Option<Key> {
         self.aliases.get(alias.as_ref())
     }
 
-    /// Stores the key of an alias.
+    /// Caches the link key for an alias.
     pub fn remember_alias(&self, alias: &Alias, key: Key) {
         self.aliases.insert(alias.as_str().as_bytes().into(), key);
     }

@@ -57,8 +57,8 @@ pub trait Draft: Send + Sync {
 pub struct Row<D: Draft> {
     /// The row's number. A retry with the same idempotency key and row number never creates a second link.
     pub number: usize,
-    /// The parsed row, and its share of memory, which is held until the link is created. An error if reading the input
-    /// failed at this row.
+    /// The parsed row, and its permit from the memory budget, which is held until the link is created. An error if
+    /// reading the input failed at this row.
     pub draft: Result<(D, Share), D::Error>,
 }
 

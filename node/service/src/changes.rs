@@ -24,18 +24,18 @@ const PAGE_SIZE: usize = 2000;
 /// How long a gap in the sequence numbers holds back the feed position. Transactions take seconds, and most numbers
 /// that stay missing belong to a transaction that was rolled back.
 const WAIT_FOR_MISSING: Duration = Duration::from_mins(1);
-/// The maximum number of missing numbers to request again. After a larger gap, only the last ones can still be in
-/// progress.
+/// The maximum number of missing sequence numbers to request again. After a larger gap, only the last ones can still be
+/// in progress.
 const MAX_MISSING: usize = 1000;
 /// The time limit for a response of the primary.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
-/// After this time without reading the record, the position counts as unknown. Replicas may have stopped following the
-/// primary too, and the floors that would reveal outdated links are only kept for a minute (a usable replica lags at
-/// most 30 s).
+/// After this time without reading the change record, the node no longer trusts its position in it. Replicas may have
+/// stopped following the primary too, and the node remembers the new versions of changed links for only a minute (a
+/// usable replica lags at most 30 s).
 const STALLED_AFTER: Duration = Duration::from_secs(20);
-/// After this time without reading the record, changes may have been deleted unread: the record keeps them for an hour.
-/// Missing numbers are requested for the same time, because a commit that waits for a synchronous replica becomes
-/// visible only when the replica has recovered.
+/// After this time without reading the change record, changes may have been deleted unread: the record keeps them for
+/// an hour. Missing numbers are requested for the same time, because a commit that waits for a synchronous replica
+/// becomes visible only when the replica has recovered.
 const READ_ALL_AFTER: Duration = Duration::from_mins(45);
 
 /// How far the change record was read. Clones share the same position.
@@ -49,9 +49,9 @@ pub struct FollowChanges {
     local: Arc<MemoryLinkCache>,
     shared: Arc<dyn SharedCache>,
     progress: FeedProgress,
-    /// The timeline that was read. It is 0 until the whole record was read once.
+    /// The primary's Postgres timeline, which each failover raises. 0 until the whole change record was read once.
     timeline: u32,
-    /// The highest number seen so far.
+    /// The highest sequence number read from the change record so far.
     seen: i64,
     /// The sequence numbers below `seen` that haven't appeared, and when each gap was first noticed.
     missing: BTreeMap<i64, Duration>,
@@ -94,12 +94,12 @@ impl FollowChanges {
         }
     }
 
-    /// How far the record was read.
+    /// How far this node has read the change record (the log of link changes).
     pub fn progress(&self) -> FeedProgress {
         self.progress.clone()
     }
 
-    /// How many missing numbers hold the position back, because they may still appear.
+    /// How many sequence numbers are missing from the change record, but may still be committed.
     pub fn missing(&self) -> usize {
         self.awaited().count()
     }
@@ -169,7 +169,7 @@ impl FollowChanges {
         Ok(next > Some(self.seen + 1) && with_timeout(self.feed.beginning()).await?.seq > self.seen)
     }
 
-    /// Reads the whole record for both caches. Returns false if the timeline changed in the meantime.
+    /// Applies the whole change record to both caches. Returns false after a failover (a new timeline) during the read.
     async fn read_all(&mut self, now: Duration) -> Result<bool, StoreError> {
         self.reset();
         let (feed, shared) = (Arc::clone(&self.feed), Arc::clone(&self.shared));
@@ -180,16 +180,16 @@ impl FollowChanges {
             self.track_numbers(&changes, now);
         }
         let Some(timeline) = full_read.finish().await? else { return Ok(false) };
-        // Links that were read in the meantime may come from another timeline.
+        // Links that were cached in the meantime may come from the primary before a failover.
         self.local.clear();
         self.timeline = timeline;
         Ok(true)
     }
 
-    /// Reads the whole record again, only for the shared cache.
+    /// Reads the whole change record again, only for the shared cache.
     async fn replay(&mut self) -> Result<(), StoreError> {
         let mut full_read = FullRead::begin(&*self.feed, &*self.shared).await?;
-        // If the timeline has changed, the next call of `update` reads the whole record again.
+        // After a failover (a new timeline), the next call of `update` reads the whole change record anyway.
         if full_read.timeline == self.timeline {
             while full_read.is_replaying && full_read.next().await?.is_some() {}
             full_read.finish().await?;
@@ -233,14 +233,14 @@ impl FollowChanges {
         FeedPosition { timeline: self.timeline, seq: first_awaited.map_or(self.seen, |number| number - 1) }
     }
 
-    /// The missing numbers that hold the position back, in order.
+    /// The missing sequence numbers that may still be committed, in order. The feed position stays below them.
     fn awaited(&self) -> impl Iterator<Item = i64> {
         let now = self.last_read.unwrap_or_default();
         self.missing.iter().filter(move |(_, since)| now < **since + WAIT_FOR_MISSING).map(|(number, _)| *number)
     }
 }
 
-/// Reads the whole record from the beginning. The shared cache replays it, as long as it is reachable.
+/// Reads the whole change record from the beginning, and applies it to the shared cache while that is reachable.
 struct FullRead<'a> {
     feed: &'a dyn ChangeFeed,
     shared: &'a dyn SharedCache,
@@ -275,8 +275,8 @@ impl<'a> FullRead<'a> {
         Ok(Some(changes))
     }
 
-    /// Finishes the replay, after which the shared cache can be used. Returns the timeline, or `None` if the record
-    /// wasn't read to its end on one timeline.
+    /// Finishes the replay, after which the shared cache can be used. Returns the Postgres timeline, or `None` if the
+    /// change record wasn't read to its end without a failover.
     async fn finish(self) -> Result<Option<u32>, StoreError> {
         if !self.is_at_end {
             return Ok(None);

@@ -119,12 +119,13 @@ impl CreateRequest {
         }
     }
 
-    /// Whether the link's key comes from [`SpareKeys`] if neither its alias nor its restored code determines the key.
+    /// Whether a newly issued link key must come from [`SpareKeys`], so that it can't take the generated code of a link
+    /// that is imported later.
     const fn takes_spare_key(&self) -> bool {
         self.restored.is_some() && self.alias.is_some()
     }
 
-    /// The target, unless the request has tags. Only such a request can get a link that was found by its target alone.
+    /// The target URL, if the request has no tags. A request with tags can't reuse a link that was found by URL alone.
     fn untagged_target(&self) -> Option<&TargetUrl> {
         self.content.as_ref().filter(|content| content.tags.is_empty()).map(|content| &content.url)
     }
@@ -246,9 +247,9 @@ impl From<StoreError> for CreateError {
 pub struct CreateLinks {
     /// The source of link keys.
     pub keys: Arc<dyn KeySource>,
-    /// The link keys for additional and restored names.
+    /// Issues link keys for additional and imported aliases, from a range that generated codes never use.
     pub spare_keys: SpareKeys,
-    /// The teams of restored links.
+    /// Finds or creates the teams that imported links name as their owners.
     pub teams: TeamsByName,
     /// The store, for reading.
     pub store: Arc<dyn LinkStore>,
@@ -340,7 +341,8 @@ impl CreateLinks {
         Ok(link.map(|link| CreatedLink { link: Arc::new(link), created: earlier.created }))
     }
 
-    /// Checks new targets. See [`Restored::by_admin`] for `is_lenient`.
+    /// Checks new target URLs. `is_lenient`, for an admin's import, accepts blocked hosts, other shorteners and private
+    /// addresses.
     pub(super) fn check_targets(
         &self,
         url: Option<&TargetUrl>,
@@ -376,14 +378,14 @@ impl CreateLinks {
         Ok(content)
     }
 
-    /// Checks the request, and gives the link its key.
+    /// Checks the request, and builds the link to store, with its link key.
     async fn complete(&self, request: &CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
         self.check_request(request)?;
         let now = self.now();
         let content = self.content_with_password(request).await?;
         let key_of_alias = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
-        // The same alias can exist on several domains, but link keys are unique. So an alias determines the key only on
-        // the first domain.
+        // An alias that looks like a generated code takes that code's link key, but only on the first domain: the same
+        // alias can exist on several domains, and link keys are unique.
         let named_key = key_of_alias.filter(|_| request.domain.is_none());
         let restored = request.restored.clone().unwrap_or_default();
         let named_at = restored.created_at.filter(|_| !restored.by_admin).map(|_| now);
@@ -461,7 +463,7 @@ impl CreateLinks {
         i32::from_be_bytes(bytes)
     }
 
-    /// Draws the next key whose code isn't a reserved word.
+    /// Takes the next link key whose generated code isn't a reserved word.
     async fn draw(&self) -> Result<Key, IdError> {
         loop {
             let key = self.keys.next_key().await?;

@@ -164,7 +164,7 @@ impl DecodeIds {
         let report = self.report(namespace).await?;
         let other_digits = || foreign(namespace, id, "it has another number of digits");
         let hidden = scrambler(&report)?.map(|it| it.counter(id).ok_or_else(other_digits)).transpose()?;
-        // For the allocator, the IDs of a scrambled namespace are its counters.
+        // The allocator knows only unscrambled counters, so look a scrambled ID up by its counter.
         let (spec, plain) = (report.status.spec, hidden.unwrap_or(id));
         let outside = || foreign(namespace, id, "it is outside the namespace's range, or has another offset");
         let counter = spec.counter(plain).ok_or_else(outside)?;
@@ -190,7 +190,7 @@ impl DecodeIds {
             }
             None => return Err(foreign(namespace, id, "it belongs to a custom alias, not to a generated code")),
         };
-        // For the allocator, the IDs of `links` are the counters of the lane.
+        // The allocator grants counters, from which nodes compute link keys. So look up the counter, not the key.
         let found = self.trace(namespace, (counter, counter), run_of_keys).await?;
         let trace = found.ok_or_else(|| foreign(namespace, id, "it is outside the namespace's range"))?;
         Ok(DecodedId { id, code, counter: None, trace })
@@ -234,8 +234,8 @@ const fn state(fate: GrantFate, counter: u64) -> IdState {
     }
 }
 
-/// The keys of a block as a single run. If codes become longer within the block, the run also contains keys of other
-/// lanes.
+/// Converts a block of the allocators' counters to one range of link keys. If codes become longer within the block, the
+/// range also spans the keys of other sources, such as Redis.
 fn run_of_keys(counters: IdRange) -> Option<IdRun> {
     let key = |counter| Lane::Raft.key(counter).map(|key| key.get().unsigned_abs());
     let (first, last) = (key(counters.start())?, key(counters.end() - 1)?);

@@ -48,7 +48,7 @@ pub enum FenceError {
          allocator's data is an older copy; start once with --repair-ids to continue far above the highest link key"
     )]
     LostGrants {
-        /// The floor of the allocators.
+        /// The lowest counter of link keys that the allocators haven't granted yet.
         floor: u64,
         /// One past the highest counter that may have been issued.
         mark: u64,
@@ -59,10 +59,10 @@ pub enum FenceError {
          replaced, or DATABASE_URL is wrong; restore it, or start once with --repair-ids to continue above those keys with an empty database"
     )]
     LostDatabase {
-        /// The floor of the allocators.
+        /// The lowest counter of link keys that the allocators haven't granted yet.
         floor: u64,
     },
-    /// Another source issues the blocks of this lane.
+    /// The database has assigned this lane (a range of link keys) to another source.
     #[error(
         "the database's lane {lane} belongs to the ID source {stored:?} (up to {mark}), not to {given:?}: another \
          version or product has used this database; choose another ID source (ids.source) or another database"
@@ -115,9 +115,9 @@ pub fn same_code_key(key: &CodeKey, stored: String) -> Result<(), FenceError> {
     if stored == given { Ok(()) } else { Err(FenceError::OtherCodeKey { given, stored }) }
 }
 
-/// Creates the namespace of links, and checks that the database and the allocators agree on which keys of the Raft lane
-/// were issued. With `repair`, makes them agree, and skips many keys. It skips them even if both agree already, because
-/// both may lack keys that were issued.
+/// Creates the namespace of links, and checks that the database and the allocators agree on which link keys the
+/// allocators have issued. With `repair`, makes them agree, and skips many keys. It skips them even if both agree
+/// already, because both may lack keys that were issued.
 ///
 /// # Errors
 /// [`FenceError`], whose text says how to repair the problem.
@@ -131,22 +131,23 @@ pub async fn check_raft_lane(
     repair: bool,
 ) -> Result<(), FenceError> {
     submit(allocator, Command::CreateNamespace { name: NamespaceName::links(), spec: links }).await?;
-    // Other nodes continue to draw keys during this check. A mark is raised only after its block was granted. A mark
-    // that is read first is therefore never above a floor that is read later. The floor is read with a command, because
-    // a follower may lag behind.
+    // Read the database's high-water mark before the allocators' floor (their next free counter). Other nodes keep
+    // taking blocks, but raise the mark only after the grant, so in this order the mark never exceeds the floor. The
+    // floor is read with a Raft command, because a follower may lag behind.
     let mark_before = fence.find_lane(Lane::Raft).await?.map_or(0, |lane| lane.mark);
     let floor = raise_floor(allocator, links.start).await?;
     let cluster_id = allocator.cluster_id().expect("it is known once a command was answered");
     let given = &*cluster_id;
-    // A database records the lane's source before the allocators grant the first block. If the floor has risen and the
-    // mark is 0, a node was killed between the two steps. If there is no record at all, this is another database.
-    // Nothing is recorded then, so that the next start is refused too.
+    // The database records the allocators' identity before they grant the first block. So if they have granted link
+    // keys and that row is missing, this is another database. (A row with the mark 0 only means that a node was killed
+    // before it recorded its block.) Nothing is written then, so that the next start is refused too.
     if floor > links.start && fence.find_lane(Lane::Raft).await?.is_none() && !repair {
         return Err(FenceError::LostDatabase { floor });
     }
     let LaneMark { source: stored, mark } = fence.claim_lane(Lane::Raft, given).await?;
     if repair {
-        // The mark is raised before any key below it is issued, so no key at or above the mark was issued.
+        // Continue at the database's high-water mark. No link key at or above it was issued, because nodes raise it
+        // first.
         raise_floor(allocator, mark).await?;
         skip_ahead(allocator).await?;
         fence.replace_lane_source(Lane::Raft, given).await?;
@@ -179,7 +180,7 @@ pub async fn rehearse(allocator: &dyn Allocator, fence: &dyn FenceStore, lane: L
             Lane::Raft => FenceError::OtherSource { given, stored, mark },
             _ => FenceError::OtherWorkers { given, stored },
         }),
-        // The floor of a follower may lag behind.
+        // Only the leader's next free counter (`floor`) proves lost grants, because a follower may lag behind.
         Some(LaneMark { mark, .. }) if floor < mark && status.leader == Some(status.node_id) => {
             Err(FenceError::LostGrants { floor, mark })
         }
@@ -196,16 +197,16 @@ pub async fn skip_ahead(allocator: &dyn Allocator) -> Result<(), FenceError> {
     submit(allocator, Command::Repair).await.map(drop)
 }
 
-/// Raises the floor of links to at least `floor`. Returns the new floor.
+/// Raises the allocators' next free counter for link keys to at least `floor`. Returns its new value.
 async fn raise_floor(allocator: &dyn Allocator, floor: u64) -> Result<u64, FenceError> {
     let raised = submit(allocator, Command::RaiseFloor { namespace: NamespaceName::links(), floor }).await?;
     let Reply::Floor(floor) = raised else { unreachable!("a floor is not answered with {raised:?}") };
     Ok(floor)
 }
 
-/// Records the source of blocks ([`REDIS_SOURCE`], [`POSTGRES_SOURCE`]) as its lane's source, or checks that it already
-/// is. The source's counter needs no check, because the database confirms each block. For a repair, pass the time in
-/// Unix milliseconds: the lane then continues far above its mark, because the mark may be out of date.
+/// Claims a lane (a range of link keys) for [`REDIS_SOURCE`] or [`POSTGRES_SOURCE`], or checks that this source has it.
+/// The source's counter needs no check, because the database confirms each block. For a repair, pass the time in Unix
+/// milliseconds: the lane then continues far above its high-water mark, which may be out of date.
 ///
 /// # Errors
 /// [`FenceError::OtherBlockSource`] with both sources.
@@ -232,7 +233,8 @@ pub async fn claim_block_lane(fence: &dyn FenceStore, lane: Lane, repair_at_ms: 
 
 /// Records the group of allocators whose worker IDs are used in this database's Snowflake keys, or checks that it is
 /// the same. With `repair`, replaces the recorded group with this one. Snowflake keys are negative and belong to no
-/// lane, so the group's identity is stored in the row of the reserved lane, whose mark is always zero.
+/// lane (range of link keys), so the group's identity is stored in the row of [`Lane::Reserved`], whose high-water mark
+/// is always zero.
 ///
 /// # Errors
 /// [`FenceError::OtherWorkers`], whose text says how to repair the problem. [`FenceError::Allocator`] if no allocator

@@ -45,7 +45,8 @@ impl KnownPeople {
         }
     }
 
-    /// The person, if they still have this stamp and may work in this team.
+    /// The person of a session, unless the session was revoked (their `stamp` changed) or they have no rights in
+    /// `team`.
     pub async fn find(&self, id: PersonId, stamp: Stamp, team: OwnerId) -> Result<Option<Arc<Person>>, StoreError> {
         let fits = |person: &Arc<Person>| {
             person.stamp == stamp

@@ -165,7 +165,7 @@ impl ListLinks {
         } else {
             self.search(query, typed.trim(), &terms).await?
         };
-        // Leave out pointers: their names are listed with the links to which they point.
+        // Leave out the rows that only hold an additional name (pointers). Each link lists these names itself.
         page.links.retain(|link| link.naming.points_to.is_none());
         Ok(page)
     }

@@ -32,7 +32,8 @@ pub enum NamespaceError {
     Own(NamespaceName),
     #[error("a setting is invalid")]
     Setting(#[from] BadSetting),
-    /// The highest IDs of a pattern's namespaces can't be used.
+    /// A request to resume the paused namespaces that match a pattern, such as `tickets.*`, has invalid or incomplete
+    /// `highest_ids`.
     #[error("{reason}")]
     HighestIds {
         /// The field of the request.
@@ -125,7 +126,7 @@ impl ManageNamespaces {
     ) -> Result<NamespaceReport, NamespaceError> {
         refuse_own(name)?;
         let before = self.get(by, name).await?;
-        // Everything is checked first, because neither a raised `max` nor a raised floor can be undone.
+        // Check everything first, because raising `max` or the floor (the next ID to grant) can't be undone.
         if let Some(shape) = &before.shape {
             change.check_for(shape, before.status.floor, self.clock.unix_ms())?;
         }

@@ -90,7 +90,7 @@ impl ManagePatterns {
         let resume = change.resume && (floor.is_some() || floors.is_empty() && !complete);
         let (_, counter) = NamespaceChange { floor, resume, ..NamespaceChange::default() }.applied_to(pattern.spec)?;
         let command = |action| Command::Pattern { prefix: prefix.clone(), action };
-        // The floor comes last, because it can't be undone.
+        // Apply `max_namespaces` first, because raising the floor (the ID at which namespaces begin) can't be undone.
         if let Some(most) = max_namespaces {
             let action = PatternAction::SetMaxNamespaces(most);
             (pattern, _) =

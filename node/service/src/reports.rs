@@ -47,7 +47,7 @@ impl ManageReports {
     pub async fn add(&self, names: NameSet, path: &str, reason: &str, comment: Option<Title>) -> Result<(), LinkError> {
         let link = match self.resolve.locate(names, path).await? {
             Some(located) => located.link,
-            // A generated code needs no domain.
+            // Generated codes are unique across short domains, so they can be reported on any host.
             None => self.resolve.find(path).await?.ok_or(LinkError::Missing)?.0,
         };
         link.content.as_ref().ok_or(LinkError::Deleted)?;

@@ -69,7 +69,7 @@ pub struct Located {
     pub tier: Tier,
     /// If the path is longer than the link's name: the position of the slash after the name.
     pub rest_at: Option<usize>,
-    /// The [`Place`] of the name that matched. For a further name, this is the pointer's place.
+    /// The hosts on which the matched name works. An additional name can differ in this from the link's first name.
     pub place: Place,
 }
 
@@ -91,7 +91,8 @@ pub struct ResolveLinks {
     pub(crate) codec: Arc<KeyCodec>,
     /// The keys of popular codes. Looking one up is much cheaper than decrypting it again.
     decrypted: Cache<Box<str>, Key>,
-    /// A negative cache of (host number, name) for names that the host hasn't inherited. Entries never go stale.
+    /// A negative cache of (host number, alias) for which the host serves no link of the first domain. Entries never go
+    /// stale, because a host only inherits links that are older than it.
     not_inherited: Cache<(DomainId, Alias), ()>,
     visits: Batcher<Key, VisitOutcome>,
     flights: SingleFlight,
@@ -185,7 +186,7 @@ impl ResolveLinks {
         }
     }
 
-    /// Finds the link with this name, or with this form of a name.
+    /// Finds a link by a code, an alias, or an alias's normalized form, such as [`Alias::caseless_form`].
     async fn find_named(&self, name: &Alias) -> Result<Option<Named>, StoreError> {
         let Some(key) = self.look_up(name).await? else { return Ok(None) };
         let Some((link, tier)) = self.find_key(key).await? else { return Ok(None) };
@@ -219,7 +220,8 @@ impl ResolveLinks {
         if let Some(link) = self.tiers.shared_link(key).await {
             return Ok(Some((link, Tier::L2)));
         }
-        // Get the position before reading, so that the result includes at least the changes up to it.
+        // Get the node's position in the change record first, so that the link read below includes all changes up to
+        // it.
         let as_of = self.tiers.position();
         // Without a position in the change record, nothing shows how old the replica's version is.
         if as_of.is_known()
@@ -247,8 +249,8 @@ impl ResolveLinks {
     /// Reads a link from a replica, unless the replica's version is outdated.
     async fn read_replica(&self, key: Key, as_of: FeedPosition) -> Option<(Arc<Link>, Tier)> {
         let link = Arc::new(self.store.find_on_replica(key).await.ok()??);
-        // A version that passes this check includes every change up to `as_of`, because the cache keeps a version floor
-        // for every change that a usable replica could still lack.
+        // A version that passes this check includes every change up to `as_of`, because the cache remembers the link's
+        // new version (its floor) for every change that a usable replica could still lack.
         if link.version < self.tiers.local().floor(key) {
             return None;
         }
@@ -260,7 +262,7 @@ impl ResolveLinks {
         if self.tiers.has_other_nodes() { Tier::Primary } else { Tier::Store }
     }
 
-    /// The key of the link or pointer with this code or alias. `None` if no link can have this name.
+    /// The link key of the row that holds this code or alias. `None` if no link can have this name.
     async fn key(&self, domain: Option<DomainId>, name: &str) -> Result<Option<Key>, StoreError> {
         let Some(name) = possible_name(domain, name) else { return Ok(None) };
         self.look_up(&name.on(domain)).await

@@ -100,7 +100,7 @@ pub enum DomainError {
 pub struct ShortDomains {
     known: Arc<KnownDomains>,
     pub(super) store: Arc<dyn ShortDomainStore>,
-    /// A single node makes all changes itself, so it needs no lease.
+    /// False for a single node. It makes all changes itself, so its copy of the domains never expires.
     has_other_nodes: bool,
     /// When the lease ends, in microseconds of the monotonic clock.
     lease_ends: AtomicU64,
@@ -151,7 +151,7 @@ impl ShortDomains {
         self.by_host(&host).map(|domain| Some(domain.id)).ok_or_else(unknown)
     }
 
-    /// The names that answer on the host that a request has [named](Self::named).
+    /// The codes and aliases that work on the host in `text`, which is read as in [`Self::named`].
     pub async fn names_at(&self, text: &str) -> Result<NameSet, DomainError> {
         let host = self.named(text).await?.and_then(|_| host_in(text));
         Ok(host.map_or(NameSet::FIRST, |host| self.names_of_request(host.as_bytes())))
@@ -195,7 +195,7 @@ impl ShortDomains {
         tokio::join!(self.refuse_nodes_without(feature), self.wait_for_other_nodes()).0
     }
 
-    /// The [`Place`] for a name that is created now.
+    /// Determines the hosts on which a code or alias will work if it is created on `domain` now.
     pub(super) async fn place(&self, domain: Option<DomainId>) -> Result<Place, StoreError> {
         if let Some(domain) = domain {
             return Ok(Place::on(domain));
@@ -234,7 +234,8 @@ impl ShortDomains {
         outcome.map(|()| last.version.clone().unwrap_or_default())
     }
 
-    /// Waits for two lease periods: one for all leases to end, and one for links created under them to be stored.
+    /// Waits for twice [`LEASE`]: once for every node's copy of the domains to expire, and once for the links that were
+    /// created with an old copy to be stored.
     pub(super) async fn wait_for_other_nodes(&self) {
         if self.has_other_nodes {
             tokio::time::sleep(2 * LEASE).await;

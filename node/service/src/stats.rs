@@ -70,7 +70,8 @@ pub struct Report {
     pub top: Top,
 }
 
-/// The cache key of a live total: its subjects, whether it is limited to the first domain, and the second of the read.
+/// The cache key of a live click total: the links or groups that it counts, whether it is limited to the first domain,
+/// and the second of the read.
 type LiveKey = (Vec<Subject>, bool, u64);
 
 /// Shows the click statistics of links. Clones share their parts.

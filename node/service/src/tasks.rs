@@ -26,7 +26,8 @@ use crate::lists::ListLinks;
 /// How often histogram samples are added to their buckets.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
 const IDEMPOTENCY_KEPT: Duration = Duration::from_hours(24);
-/// The cleanup stops once a batch deletes fewer changes than this. Any old changes left then expired during the run.
+/// The cleanup of the change record stops once a batch deletes fewer rows than this. Any rows left to delete then have
+/// only expired during the run.
 const MANY_CHANGES: u64 = 5000;
 /// How often new links are added to the search index. Until then, each search reads them one by one.
 const INDEX_LINKS_EVERY: Duration = Duration::from_secs(1);

@@ -1,7 +1,7 @@
 //! The caches in front of the store: this process's memory, and the cache that all nodes share.
 //!
-//! A link from the shared cache is used only if its version isn't below the floor in this process's memory. Only then
-//! is it copied into this memory.
+//! A link from the shared cache is used, and copied into this process's memory, only if the process knows of no newer
+//! version.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,7 +132,7 @@ impl Tiers {
         shared.announce();
     }
 
-    /// The key of an alias.
+    /// The link key for an alias, from this process's memory or the shared cache.
     pub(super) async fn alias(&self, alias: &Alias) -> Option<Key> {
         if let Some(key) = self.local.alias(alias.as_str()) {
             return Some(key);

@@ -1,7 +1,7 @@
 //! Leases Snowflake worker IDs to other services, which then create IDs with a library of their own.
 //!
-//! Each lease gets a new random holder here. If clients chose it, two copies of a service could choose the same one, get
-//! the same lease, and create the same IDs.
+//! Each lease gets a new random holder ID here, which identifies the client to the allocators. If clients chose it, two
+//! copies of a service could choose the same one, get the same lease, and create the same IDs.
 
 use std::fmt;
 use std::sync::Arc;

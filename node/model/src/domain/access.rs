@@ -12,7 +12,7 @@ pub struct OwnerId(pub i64);
 impl OwnerId {
     /// The owner of links that were created without an API key.
     pub const ANONYMOUS: Self = Self(0);
-    /// The owner of the bootstrap key.
+    /// The owner that the admin key acts for.
     pub const ADMIN: Self = Self(1);
 }
 
@@ -25,7 +25,7 @@ pub enum Scope {
     LinksWrite,
     /// Only shorten URLs, without an alias or options, as with `GET /api/v1/shorten`.
     LinksShorten,
-    /// Draw IDs.
+    /// Get IDs.
     Ids,
     /// Everything, for all owners. This includes API keys, namespaces and the cluster.
     Admin,

@@ -34,7 +34,8 @@ const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」\u{20
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Alias(Box<str>);
 
-/// An alias that may begin with one of the [`OwnWords`]. The use case that gets it decides whether that is allowed.
+/// A requested alias that may begin with a reserved word such as `docs` (see [`OwnWords`]). The use case decides
+/// whether that is allowed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WantedAlias(pub Alias);
 
@@ -103,7 +104,8 @@ pub fn trim_punctuation(name: &str) -> &str {
     name.trim_end_matches(|last: char| last.is_whitespace() || PUNCTUATION.contains(last))
 }
 
-/// Calls `find` with the bytes of [`Alias::on`], without allocating them. `None` if the name is too long for that.
+/// Calls `find` with `name` as it is stored for `domain`, such as `3 sale` (see [`Alias::on`]), without allocating.
+/// `None` if the name doesn't fit the stack buffer.
 pub fn with_name_on<T>(domain: DomainId, name: &str, find: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
     /// The name's offset in the buffer. It leaves room for the longest domain ID and a space.
     const NAME: usize = 11;

@@ -46,7 +46,7 @@ impl Claims {
     pub fn groups(&self, claim: &str) -> Option<Vec<&str>> {
         Some(match self.sources.iter().find_map(|source| find(source, claim))? {
             Value::Array(groups) => groups.iter().filter_map(Value::as_str).collect(),
-            // Zitadel has the roles as keys. The value of each has the organisations that grant it.
+            // The provider Zitadel sends an object that maps each role to the organisations that grant it.
             Value::Object(roles) => {
                 let is_granted = |by: &Value| by.as_object().is_some_and(|by| !by.is_empty());
                 roles.iter().filter(|(_, by)| is_granted(by)).map(|(role, _)| role.as_str()).collect()

@@ -25,7 +25,7 @@ pub struct Database {
     pub clock_offset_ms: Option<i64>,
     /// Who holds the oldest snapshot on the primary, and for how long, if that is too long.
     pub old_snapshot: Option<String>,
-    /// Which settings the role lacks behind a pooler, with the cure.
+    /// The settings that Stint's Postgres role lacks behind a connection pooler, and how to add them.
     pub pooler_warning: Option<Warning>,
 }
 
@@ -116,7 +116,7 @@ impl Cause {
         Self::Embedded,
     ];
 
-    /// The name in metrics and findings.
+    /// The cause's name in metrics and in the diagnosis.
     pub const fn name(self) -> &'static str {
         match self {
             Self::NoStandby => "no-synchronous-replica",

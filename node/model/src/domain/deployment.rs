@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-/// A random number that the database keeps. Unlike the code key, it differs between production and a dump of it.
+/// A random number in the database that identifies a deployment. Unlike the code key, it differs between production and
+/// a copy restored from its dump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeploymentId(pub u64);
 

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-/// The number of a further domain. It is positive, and higher than that of every domain that was registered before.
+/// The ID of a further domain: a short domain that an operator has added. IDs are positive, and rise in the order of
+/// registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct DomainId(i32);
 

@@ -12,7 +12,7 @@ use super::person::{Person, PersonId, Rank, Role, Stamp, Team};
 
 /// How long a session lasts that began with an API key or a password.
 pub const SESSION_LIFETIME: Duration = Duration::from_hours(14 * 24);
-/// The maximum number of patterns of one key.
+/// The maximum number of namespace patterns, such as `orders.*`, of one API key.
 const MAX_PATTERNS: usize = 100;
 
 /// The sender of a valid API key, or a person who has signed in.
@@ -79,7 +79,7 @@ pub enum NamespacesError {
 pub struct ForeignNamespace(pub NamespaceName);
 
 impl Credential {
-    /// An API key that works for its own owner.
+    /// The credential of an API key that hasn't switched to another team.
     pub const fn key(hash: ApiKeyHash) -> Self {
         Self::Key { hash, team: None }
     }

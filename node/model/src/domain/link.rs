@@ -37,7 +37,7 @@ pub const fn max_former_codes(is_restored_by_admin: bool) -> usize {
 pub struct Link {
     /// The primary key, from which the link's code is computed.
     pub key: Key,
-    /// The link's name, unless that is the code of its key.
+    /// The link's custom name. `None` if its name is the code that is computed from `key`.
     pub alias: Option<Alias>,
     pub owner: OwnerId,
     /// 1 for a new link. Each change adds 1.
@@ -47,8 +47,8 @@ pub struct Link {
     pub content: Option<LinkContent>,
     /// Former names, and other data that remains after a rename or deletion.
     pub naming: Sparse<Naming>,
-    /// The hosts on which the link's first name works. Each further name has a pointer with its own [`Place`], on the
-    /// same domain.
+    /// The hosts on which the link's first name works. Each additional name has its own row and [`Place`], on the same
+    /// domain.
     pub place: Place,
 }
 
@@ -61,7 +61,7 @@ pub struct Link {
 pub struct Naming {
     /// The link's other names, oldest first: those that it was given, and those from before it was renamed.
     pub former_codes: Vec<Alias>,
-    /// For a pointer: the link to which its name leads.
+    /// Set if this row is a pointer, which only holds an additional name: the link to which that name leads.
     pub points_to: Option<Key>,
     /// For a deleted link: until this time, its owner can give it a target again.
     pub reclaim_until: Option<UnixMs>,
@@ -207,7 +207,8 @@ impl Link {
         LEAST_WEIGHT + texts.chain(rules).sum::<usize>()
     }
 
-    /// The URL hashes by which the earlier version `before` could be found for reuse, but this version can't.
+    /// Shortening a URL again finds the existing link by a hash. Returns the hashes that matched the earlier version
+    /// `before`, but must not find this version.
     pub fn lost_hashes(&self, before: &Self) -> Vec<UrlHash> {
         let Some(then) = &before.content else { return Vec::new() };
         let now =

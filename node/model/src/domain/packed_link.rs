@@ -58,7 +58,7 @@ pub fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
         });
     let alias = alias.as_ref().map(Alias::as_str);
     let body = LinkBody { alias, owner: owner.0, created_at: created_at.get(), content, naming: naming.to_stored() };
-    // A link has no stored `Place` if it was created before any further domain was registered.
+    // `place` (the hosts on which the link works) is omitted for links from before a second short domain was added.
     let packed = match place.to_stored() {
         Some(place) => postcard::to_extend(&(body, place), start),
         None => postcard::to_extend(&body, start),

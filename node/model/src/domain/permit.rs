@@ -33,7 +33,7 @@ pub enum ReadLinks {}
 #[derive(Debug)]
 pub enum WriteLinks {}
 
-/// The right to use the namespaces of IDs that the key names.
+/// The right to get IDs from the namespaces that the API key allows.
 #[derive(Debug)]
 pub enum UseIds {}
 
@@ -73,7 +73,7 @@ pub enum Denied {
     /// The sender's key belongs to the owner `anonymous`, which all visitors share.
     #[error("the links of the owner `anonymous` belong to visitors; only an API key with the scope `admin` sees them")]
     Anonymous,
-    /// The request has a token instead of the API key itself.
+    /// The request has an API key's token (its restricted stand-in for URLs) instead of the key itself.
     #[error("a token can only create and read links; send the API key itself")]
     Token,
 }

@@ -23,7 +23,7 @@ use super::hosts::{MAX_HOST_LENGTH, canonical};
 use super::label::Title;
 use super::target_url::{TargetUrl, UrlHash};
 
-/// Determines the hosts on which the name of a link or pointer works. It never changes.
+/// Determines the hosts on which a link's code or alias works. It never changes.
 ///
 /// A positive number is the ID of a further domain. `-N` means the first domain, while the highest domain ID was `N`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub struct DomainName(String);
 #[error("use a name such as go.example.com, with at most {MAX_HOST_LENGTH} characters and no scheme, port or path")]
 pub struct BadDomainName;
 
-/// A further domain.
+/// A further domain: a host for short URLs that an operator has added besides that of `http.public_url`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShortDomain {
     pub id: DomainId,
@@ -53,7 +53,8 @@ pub struct ShortDomain {
     pub settings: DomainSettings,
     /// The logo on the pages that visitors of this domain see.
     pub logo: Option<Logo>,
-    /// Whether the first domain's names from before this domain was registered also work on its host. Never changes.
+    /// Whether this host also serves the codes and aliases that the first domain (`http.public_url`) had when this
+    /// domain was registered. Never changes.
     pub inherits_names: bool,
     /// Additional hosts that serve this domain's links, sorted.
     pub other_hosts: Vec<OtherHost>,
@@ -64,12 +65,13 @@ pub struct ShortDomain {
 /// A further host of a domain, such as `www.go.example.com`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherHost {
-    /// A number from the sequence of domain IDs, so that a [`Place`] shows whether a name is older than this host. No
-    /// names are stored under this number.
+    /// The host's number, from the sequence of domain IDs. Comparing it with an alias's [`Place`] shows whether the
+    /// alias is older than this host. No names are stored under this number.
     pub number: DomainId,
     /// The host, in lower case and Punycode.
     pub host: String,
-    /// Whether the first domain's names from before this host was added also work on it. Never changes.
+    /// Whether this host also serves the codes and aliases that the first domain (`http.public_url`) had when the host
+    /// was added. Never changes.
     pub inherits_names: bool,
     /// Whether all nodes know this host. Until then, it doesn't serve its domain's links.
     pub is_ready: bool,
@@ -97,12 +99,13 @@ pub struct DomainSettings {
 }
 
 impl Place {
-    /// The place of a name on this further domain.
+    /// For a code or alias that is created on this further domain.
     pub const fn on(domain: DomainId) -> Self {
         Self(domain.get())
     }
 
-    /// The place of a name on the first domain, while `newest` is the highest number that a domain has had.
+    /// For a code or alias that is created on the first domain (`http.public_url`), while `newest` is the highest
+    /// domain ID so far.
     pub fn first(newest: Option<DomainId>) -> Self {
         Self(newest.map_or(0, |newest| -newest.get()))
     }
@@ -117,17 +120,17 @@ impl Place {
         if self.0 == 0 { None } else { Some(self.0) }
     }
 
-    /// The further domain. `None` is the first one.
+    /// The short domain on which the code or alias was created. `None` is the first domain (`http.public_url`).
     pub const fn domain(self) -> Option<DomainId> {
         DomainId::new(self.0)
     }
 
-    /// The newest domain that a node must know of, before it can tell on which hosts the name answers.
+    /// The newest short domain that a node must have loaded to tell on which hosts this code or alias works.
     pub const fn depends_on(self) -> Option<DomainId> {
         DomainId::new(self.0.saturating_abs())
     }
 
-    /// Whether a name with this place belongs to the set `names`.
+    /// Whether a code or alias with this `Place` works on a host that serves `names`.
     pub fn is_in(self, names: NameSet) -> bool {
         self.domain() == names.domain || (self.domain().is_none() && self.depends_on() < names.older_than)
     }

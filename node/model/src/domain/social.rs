@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::label::{self, LabelError, MAX_TITLE_LENGTH};
 use super::target_url::TargetUrl;
 
-/// In characters. Apps show 300 at most.
+/// The longest description of a social preview, in characters. Chat apps show 300 at most.
 const MAX_DESCRIPTION_LENGTH: usize = 1000;
 const MAX_IMAGE_URL_BYTES: usize = 2048;
 

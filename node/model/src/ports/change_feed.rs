@@ -30,7 +30,7 @@ pub struct FeedPosition {
 }
 
 impl FeedPosition {
-    /// Whether the record has been read at all.
+    /// Whether this node has read the change record (the log of link changes) at all.
     pub const fn is_known(self) -> bool {
         self.timeline > 0
     }
@@ -48,8 +48,8 @@ pub struct ChangePage {
 /// Reads the change record. It always asks the primary.
 #[async_trait]
 pub trait ChangeFeed: Send + Sync + std::fmt::Debug + 'static {
-    /// The position from which the record is complete: every later change is in it or still being committed. It is 0
-    /// until the first change. If the record was emptied, it is above every number ever used.
+    /// The position from which the change record is complete: every later change is in it or still being committed. It
+    /// is 0 until the first change. If the record was emptied, it is above every number ever used.
     async fn beginning(&self) -> Result<FeedPosition, StoreError>;
 
     /// Returns the changes above the number `after` and those with the numbers in `missing`: at most `limit`, sorted by

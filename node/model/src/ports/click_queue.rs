@@ -41,7 +41,8 @@ pub struct Batch {
     /// Later batches have higher numbers.
     pub id: i64,
     pub owner: Option<OwnerId>,
-    /// A link always belongs to the same partition. Counting a partition's batches together writes each of its links once.
+    /// Which of the 16 fixed subsets of the owner's links these clicks are for. Counting a partition's batches together
+    /// writes each of its links once.
     pub partition: i32,
     /// What it costs to count this batch alone, in the unit of [`Count::cost`].
     pub cost: usize,
@@ -60,7 +61,8 @@ pub struct Backlog {
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionTime {
     pub usual: Duration,
-    /// The limit if a longer transaction avoids splitting a partition. At least 1.5 times `usual`.
+    /// The limit if more time lets one transaction count a whole partition (a fixed subset of an owner's links). At
+    /// least 1.5 times `usual`.
     pub longest: Duration,
 }
 
@@ -70,9 +72,9 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     /// Appends chunks in one transaction, except those that were appended before.
     async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError>;
 
-    /// Makes sure that a chunk is counted either whole or in subchunks, which have numbers of their own. Returns false if
-    /// it was added whole. Otherwise, it records both `whole` and `mark`, so that the chunk is never added whole, and
-    /// later calls return true as well.
+    /// Records that an oversized chunk of clicks will be enqueued as subchunks with their own IDs, so that it can't
+    /// count twice. Returns false if it was already enqueued whole. Otherwise, it stores the ID `whole`, which blocks
+    /// the whole chunk, and the ID `mark`, which makes repeated calls return true as well.
     async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError>;
 
     /// `None` if the queue is empty.

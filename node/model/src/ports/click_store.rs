@@ -103,8 +103,8 @@ pub trait ClickStore: ClickQueue {
     /// Adds up the clicks of these links on a day, and stores the sum.
     async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError>;
 
-    /// How often people clicked each of these subjects within some days, in all or with one `utm_campaign`. Subjects
-    /// without clicks are left out.
+    /// The clicks by people on each subject (a link, or a group of links) within `window`, optionally only those with
+    /// one `utm_campaign`. Subjects without clicks are left out.
     async fn clicks_of_each(
         &self,
         subjects: &[Subject],
@@ -123,8 +123,8 @@ pub trait ClickStore: ClickQueue {
     /// stored. The salts of earlier days are deleted.
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError>;
 
-    /// Deletes some records of chunks that were last added before `moment`. Returns how many; 0 means that
-    /// none are left.
+    /// Deletes some of the deduplication records for chunks of clicks that were last added before `moment`. Returns how
+    /// many; 0 means that none are left.
     async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError>;
 
     /// Deletes some counts of days before `day`, and of quarter hours before `quarter`. Totals stay.

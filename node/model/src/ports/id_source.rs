@@ -39,7 +39,7 @@ impl IdRun {
         Self::new(id, 1, 1)
     }
 
-    /// Converts a namespace's counters to IDs. `None` if a counter is outside the namespace.
+    /// Converts counters (positions in a namespace's sequence) to IDs. `None` if a counter is outside the namespace.
     pub fn of_counters(spec: &NamespaceSpec, counters: IdRange) -> Option<Self> {
         spec.id(counters.end() - 1)?;
         Some(Self { first: spec.id(counters.start())?, count: counters.len(), step: spec.stride })
@@ -94,7 +94,8 @@ pub trait KeySource: Send + Sync + std::fmt::Debug + 'static {
     async fn next_key(&self) -> Result<Key, IdError>;
 }
 
-/// The namespaces that clients create, and their IDs. A namespace that matches a pattern is created at its first use.
+/// The namespaces that clients create, and their IDs. A namespace that matches a pattern, such as `tickets.*`, is
+/// created at its first use.
 #[async_trait]
 pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` IDs, in as few runs as the reserved blocks allow.
@@ -112,22 +113,26 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// [`IdError`] if the namespace doesn't exist, or if the allocators don't respond.
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
 
-    /// Like [`Self::warm_up`], but doesn't create a namespace that matches a pattern.
+    /// Starts to reserve IDs like [`Self::warm_up`], but doesn't create a missing namespace that matches a pattern such
+    /// as `tickets.*`.
     ///
     /// # Errors
     /// [`IdError`] if the namespace neither exists nor could be created, or if the allocators don't respond.
     async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError>;
 
-    /// The shape of a namespace whose IDs are about to be issued. `None` if they are plain counters.
+    /// Whether a namespace whose IDs are about to be issued is periodic or scrambled. `None` if they are plain
+    /// counters.
     async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError>;
 
     /// Whether clients may reserve IDs of a namespace. Periodic and compact namespaces don't allow that.
     async fn is_reservable(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
 
-    /// The stride of a namespace, if this node has used it and knows that it is ordered.
+    /// The step between a namespace's IDs, if this node has used the namespace and knows that it is ordered (its IDs
+    /// rise across nodes).
     fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64>;
 
-    /// The metrics label for a namespace that has issued IDs: its name, or the prefix of its pattern.
+    /// The metrics label for a namespace that has issued IDs: its name, or the prefix `tickets.` if it belongs to the
+    /// pattern `tickets.*`.
     fn label(&self, namespace: &NamespaceName) -> NamespaceName;
 
     /// Creates a namespace. A scrambled one gets a random key. The returned flag tells whether it is new.
@@ -188,7 +193,7 @@ pub enum SnowflakeError {
     },
     #[error("all IDs of this millisecond are used, and this node's clock has stopped")]
     ClockStopped,
-    /// The lease's window hasn't begun.
+    /// By this node's clock, the lease of its worker ID hasn't begun.
     #[error("the worker lease begins in {wait:?} by this node's clock; if this lasts, see `stint cluster status`")]
     TooEarly {
         /// The time until the lease begins.

@@ -73,12 +73,13 @@ impl StoreError {
 /// A new link to store.
 #[derive(Clone, Debug)]
 pub struct NewLink {
-    /// The link key. If the alias is a valid code on the first domain, this is that code's key. Otherwise it was issued
-    /// for this link.
+    /// The link key. On the first domain, an alias that has the form of a generated code is decoded to get the key.
+    /// Otherwise, the key was issued for this link.
     pub key: Key,
-    /// The alias, unless it has determined the key.
+    /// The alias. `None` if there is none, or if it is the code of `key` and so needn't be stored.
     pub alias: Option<Alias>,
-    /// The hosts on which the link's name works. The store prefixes all names and alias forms with this domain.
+    /// The hosts on which the link's name works. The store prefixes each name, and its normalized forms, with the
+    /// domain's ID.
     pub place: Place,
     /// Lets the store detect collisions between codes and aliases. Only set on a further domain.
     pub codes: Option<Box<Codes>>,
@@ -86,17 +87,18 @@ pub struct NewLink {
     pub forms: Vec<AliasForm>,
     /// The alias's path prefixes, such as `shop` for `shop/login`. They must not belong to another owner.
     pub parents: Vec<Parent>,
-    /// The link's former names or, for a pointer, the link to which it points.
+    /// The link's former names. If this row only holds an additional name (a pointer): the link to which it leads.
     pub naming: Sparse<Naming>,
-    /// The pointers for the link's former names, without duplicates. If a pointer can't be created, neither is the
-    /// link.
+    /// One pointer (a row that leads to this link) for each former name, without duplicates. If a pointer can't be
+    /// created, neither is the link.
     pub pointers: Vec<Self>,
     /// A random number for links with an alias. If it is unknown whether a commit succeeded, it shows whether the
     /// stored link comes from this request. Links with a generated code don't need it, because their key was issued
     /// only once.
     pub nonce: Option<i32>,
     pub owner: OwnerId,
-    /// The content. It is `None` for a pointer, and if a deleted link is restored so that its name stays reserved.
+    /// The content. It is `None` for a pointer (a row for an additional name), and if a deleted link is restored so
+    /// that its name stays reserved.
     pub content: Option<LinkContent>,
     /// When the link was created. For restored links, this is in the past.
     pub created_at: UnixMs,
@@ -112,15 +114,15 @@ pub struct NewLink {
     pub idempotency: Option<Idempotency>,
 }
 
-/// What the store checks so that a generated code and an alias can't collide on a further domain. There, unlike on the
-/// first domain, an alias doesn't occupy the link key of the same code.
+/// What the store checks so that an alias can't equal a generated code on a further domain. The first domain needs no
+/// such check: there, an alias that looks like a code is stored under that code's link key.
 #[derive(Clone, Debug)]
 pub struct Codes {
     /// The code of the new link's key, which is stored as one of its names.
     pub own: Alias,
     /// If the alias is a valid code: that code's key. An older link of the first domain may have this key.
     pub key_of_alias: Option<Key>,
-    /// The names that answer on the domain.
+    /// The codes and aliases that work on the link's domain.
     pub names: NameSet,
 }
 
@@ -129,13 +131,13 @@ pub struct Codes {
 #[derive(Clone, Debug)]
 pub struct AliasForm {
     pub name: Alias,
-    /// Which other links may have the same form.
+    /// Which other links may have an alias with the same normalized form.
     pub sharing: Sharing,
-    /// Whether the form is stored for the new link. Otherwise, it is only checked.
+    /// Whether the normalized form is stored for the new link. Otherwise, it is only checked.
     pub is_stored: bool,
 }
 
-/// Which links can have the same form of an alias.
+/// Which links may have similar aliases, such as `Sale` and `sale`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sharing {
     /// All links.
@@ -149,9 +151,9 @@ pub enum Sharing {
 /// How to look up a path prefix of a new alias: for `shop/login`, the link `shop` or a link with a similar name.
 #[derive(Clone, Debug)]
 pub enum Parent {
-    /// The key of a valid code.
+    /// The prefix has the form of a generated code, which decodes to this link key.
     Key(Key),
-    /// An alias that isn't a valid code, or a form of a name.
+    /// The prefix is looked up as text: an alias, or its caseless or look-alike form.
     Name(Alias),
 }
 
@@ -169,7 +171,7 @@ impl NewLink {
         self.codes.as_ref().map_or(NameSet::FIRST, |codes| codes.names)
     }
 
-    /// The link, and its pointers.
+    /// The link, followed by its pointers: the rows for its additional names.
     pub fn with_pointers(&self) -> impl Iterator<Item = &Self> {
         std::iter::once(self).chain(&self.pointers)
     }
@@ -222,7 +224,7 @@ pub enum CreateOutcome {
     SimilarAliasTaken,
     /// The alias is a path below another owner's link.
     BelowOtherLink,
-    /// The link's pointer with this index can't be created, for this reason.
+    /// The additional name with this index in [`NewLink::pointers`] can't be created, for this reason.
     Pointer(usize, Box<Self>),
 }
 
@@ -298,7 +300,7 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
         self.find(key).await
     }
 
-    /// The key of an alias that isn't a valid code.
+    /// Looks up the link key for an alias that can't be decoded like a generated code.
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError>;
 
     /// Whether a replica answers that it has no link with this name. `key` is set if the name is a valid code.
@@ -320,7 +322,8 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
     async fn forget_idempotency_before(&self, moment: UnixMs) -> Result<u64, StoreError>;
 }
 
-/// The source of a lane, and how many of its keys may have been issued, as recorded in the database.
+/// The database's record of a lane (a range of link keys): which source issues its keys, and how many it may have
+/// issued.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LaneMark {
     /// The identity of the source, such as the ID of the allocators' group.
@@ -335,16 +338,19 @@ pub trait FenceStore: Send + Sync + std::fmt::Debug + 'static {
     /// Stores `fingerprint` as the code key's fingerprint, unless the database has one. Returns the stored fingerprint.
     async fn claim_code_key(&self, fingerprint: &str) -> Result<String, StoreError>;
 
-    /// The lane's source and mark, if the lane has a source.
+    /// Which source issues this lane (a range of link keys), and how far it is used. `None` if no source has claimed
+    /// it.
     async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError>;
 
-    /// Records `source` as the lane's source, unless there already is one. Returns the recorded source and its mark.
+    /// Claims a lane (a range of link keys) for `source`, unless it is already claimed. Returns the recorded source and
+    /// the lane's high-water mark.
     async fn claim_lane(&self, lane: Lane, source: &str) -> Result<LaneMark, StoreError>;
 
-    /// Replaces the lane's source and keeps its mark. This is for repairs with `--repair-ids`.
+    /// Assigns a lane (a range of link keys) to another source, and keeps its high-water mark. This is for repairs with
+    /// `--repair-ids`.
     async fn replace_lane_source(&self, lane: Lane, source: &str) -> Result<(), StoreError>;
 
-    /// Raises the lane's mark. This must happen before any key below it is issued. Returns false if the lane has
-    /// another source.
+    /// Raises the high-water mark of a lane (a range of link keys). This must happen before any key below `mark` is
+    /// issued. Returns false if the lane has another source.
     async fn raise_mark(&self, lane: Lane, source: &str, mark: u64) -> Result<bool, StoreError>;
 }

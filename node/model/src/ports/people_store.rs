@@ -112,8 +112,8 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
 
     async fn rename_person(&self, id: PersonId, name: &Title) -> Result<(), StoreError>;
 
-    /// Deletes the links that reset a person's password, and replaces the password and the stamp. Returns false, and
-    /// keeps the password, if the stamp or the operator flag is no longer that of `person`.
+    /// Replaces a person's password, deletes their password reset links, and ends their sessions by replacing their
+    /// stamp. Returns false, and keeps the password, if the stored stamp or operator flag differs from `person`.
     async fn set_password(&self, person: &Person, password_hash: &str, stamp: Stamp) -> Result<bool, StoreError>;
 
     /// Grants or revokes a person's operator rights.
@@ -126,8 +126,8 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// removed, that mark stays.
     async fn end_rights(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError>;
 
-    /// Removes a person from a team, and replaces their stamp. With `None`, removes them from all, and erases their
-    /// name and address. Somebody from single sign-on is marked as removed.
+    /// Removes a person from a team, and replaces their stamp to end their sessions. With `None`, removes them from
+    /// all, and erases their name and address. Somebody from single sign-on is marked as removed.
     async fn remove_person(&self, person: &Person, team: Option<OwnerId>, stamp: Stamp) -> Result<(), StoreError>;
 
     /// Clears the "removed" mark that [`PeopleStore::remove_person`] set. The person gets their role back only at their

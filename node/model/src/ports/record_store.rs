@@ -37,7 +37,7 @@ pub struct BinPage<T> {
 /// Stores the history of links and the bin.
 #[async_trait]
 pub trait RecordStore: Send + Sync + std::fmt::Debug + 'static {
-    /// The records of the link with this key. They are empty if there are none.
+    /// A link's history and bin entry. They are empty if there are none.
     async fn find_records(&self, key: Key) -> Result<Records, StoreError>;
 
     /// Records who created a link, unless it was changed since.
@@ -49,6 +49,7 @@ pub trait RecordStore: Send + Sync + std::fmt::Debug + 'static {
     /// Erases some of the links whose time in the bin is over, with their history. Returns whether there were any.
     async fn erase_expired(&self, now: UnixMs) -> Result<bool, StoreError>;
 
-    /// Up to `limit` keys of the links and pointers whose stored name or form begins with `name` and a slash.
+    /// Up to `limit` link keys for the names below `name`, such as `team/wiki` below `team`. Additional names and
+    /// normalized forms of aliases count too.
     async fn keys_below(&self, name: &Alias, limit: usize) -> Result<Vec<Key>, StoreError>;
 }

@@ -26,14 +26,14 @@ pub trait SharedCache: Send + Sync + std::fmt::Debug + 'static {
         self.link(key).await.is_some()
     }
 
-    /// The key of an alias. An alias always keeps its key.
+    /// The cached link key for an alias. This mapping never changes.
     async fn alias(&self, alias: &Alias) -> Option<Key>;
 
     /// Queues a link to be stored. It was read from the store or written there, after the change record had been read
     /// up to `as_of`.
     fn put_link(&self, link: &Arc<Link>, as_of: FeedPosition);
 
-    /// Queues the key of an alias, as with [`SharedCache::put_link`].
+    /// Queues a cache write of an alias's link key. `as_of` is as for [`SharedCache::put_link`].
     fn put_alias(&self, alias: &Alias, key: Key, as_of: FeedPosition);
 
     /// Marks older versions of these links as outdated for all nodes. Returns false if this may have failed, or if the
@@ -46,10 +46,12 @@ pub trait SharedCache: Send + Sync + std::fmt::Debug + 'static {
     /// Whether the recent changes must be replayed before cached values can be used.
     fn needs_replay(&self) -> bool;
 
-    /// Begins a replay. Until it is finished, all values are ignored. Returns false if the cache is unreachable.
+    /// Begins to replay recent link changes into the cache. Until that is finished, all cached values are ignored.
+    /// Returns false if the cache is unreachable.
     async fn begin_replay(&self) -> bool;
 
-    /// Ends a replay, after every change after `covered` was recorded. From now on, values are used if they were read
-    /// at this position or later, on the same timeline. Returns false if the cache was unreachable in the meantime.
+    /// Ends a replay, once the cache knows every link change after `covered`. From now on, cached values are used if
+    /// they were read at that position of the change record or later, without a failover in between (on the same
+    /// timeline). Returns false if the cache was unreachable in the meantime.
     async fn finish_replay(&self, covered: FeedPosition) -> bool;
 }

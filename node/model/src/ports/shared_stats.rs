@@ -28,7 +28,7 @@ pub enum About {
 }
 
 impl Shareable {
-    /// The subject under which the shared statistics are stored.
+    /// The number that identifies the shared link or tag in the database.
     pub fn subject(&self) -> Subject {
         match &self.about {
             About::Link(key) => Subject::link(*key),

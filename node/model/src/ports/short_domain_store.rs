@@ -57,7 +57,8 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
         inherits_names: bool,
     ) -> Result<(), StoreError>;
 
-    /// Adds to [`ShortDomain::given_words`]. From then on, nodes of releases without this feature refuse to start.
+    /// Allows reserved words, such as `docs`, as aliases on a domain. From then on, nodes of releases without this
+    /// feature refuse to start.
     async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), StoreError>;
 
     /// Sets whether the domain or other host with this number is ready.
@@ -69,8 +70,8 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
     /// Whether a link was ever created on the domain.
     async fn domain_has_names(&self, domain: DomainId) -> Result<bool, StoreError>;
 
-    /// Removes the host with this `number`, if it isn't ready and its `domain` has no names. The domain's own number
-    /// removes all its hosts. Returns whether it did. A number is never used again.
+    /// Removes the host with this `number`, if it isn't ready and no link was ever created on its `domain`. Passing the
+    /// domain's own ID as `number` removes all its hosts. Returns whether it did. A number is never used again.
     async fn remove_host(&self, domain: DomainId, number: DomainId) -> Result<bool, StoreError>;
 
     /// Whether a node of a release without this feature uses the database.

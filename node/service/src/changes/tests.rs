@@ -130,7 +130,7 @@ struct Case {
 }
 
 impl Case {
-    /// Creates a record on timeline 1 with these changes. Nothing has been read yet.
+    /// Creates a change record on Postgres timeline 1 with these changes. Nothing has been read yet.
     fn new(seqs: &[i64]) -> Self {
         let (record, shared) = (Arc::<Record>::default(), Arc::<Shared>::default());
         let clock = Arc::<ManualClock>::default();

@@ -50,7 +50,7 @@ pub enum Finding {
     UsedUp { first: NamespaceName, bound: Bound, more: usize },
     /// Periodic namespaces have no IDs left in the current period: the first, and how many others there are.
     PeriodFull { first: NamespaceName, more: usize },
-    /// The pattern with this prefix can't create any more namespaces.
+    /// The pattern with this prefix, such as `tickets.*`, has created as many namespaces as it may.
     PatternFull(NamespaceName),
     /// This server accepts writes, but another one is the primary.
     SecondPrimary(String),
@@ -74,9 +74,9 @@ pub enum Finding {
     },
     /// Some allocators are far behind the leader.
     AllocatorsBehind(Vec<String>),
-    /// The new namespaces of the pattern with this prefix grant no IDs until an operator sets its floor.
+    /// After a restore, new namespaces with this prefix grant no IDs until an operator sets the ID at which they begin.
     PatternPaused(NamespaceName),
-    /// Namespaces grant no IDs until an operator sets their floor.
+    /// After a restore, these namespaces grant no IDs until an operator sets the ID at which each continues.
     Paused {
         /// The first paused namespace, by name.
         first: NamespaceName,
@@ -113,7 +113,7 @@ pub enum Finding {
     RedisDown(String),
     /// A problem with a setting, a file or a server, and its cure.
     Warning(Warning),
-    /// Most worker IDs of a pool are blocked.
+    /// Most Snowflake worker IDs of a pool are leased, or can't be reused yet.
     FewWorkerIds(PoolStatus),
 }
 
@@ -198,8 +198,8 @@ impl Overview {
         findings
     }
 
-    /// The prefixes of the paused patterns. Patterns with `max_namespaces` 0 are left out: they create no namespaces,
-    /// so their pause has no effect.
+    /// The prefixes of the namespace patterns, such as `tickets.*`, that a restore has paused. Patterns with
+    /// `max_namespaces` 0 are left out: they create no namespaces, so their pause has no effect.
     pub(super) fn paused_patterns(&self) -> impl Iterator<Item = &NamespaceName> {
         self.condition.patterns.iter().filter(|it| it.paused && it.max_namespaces > 0).map(|it| &it.prefix)
     }
@@ -245,7 +245,7 @@ impl Overview {
             return Vec::from_iter(ids);
         };
         match (database.write_blocker.clone(), ids) {
-            // Only the allocators can confirm the primary.
+            // Writes wait for the allocators to confirm that the primary is the newest, so report only their outage.
             (Some(WriteBlocker { cause: Cause::Unconfirmed, .. }), Some(ids)) => vec![ids],
             (None, None) if !self.has_link_keys() => vec![Finding::NoLinkKeys],
             (write_blocker, ids) => write_blocker.map(Finding::Database).into_iter().chain(ids).collect(),

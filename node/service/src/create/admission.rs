@@ -18,7 +18,7 @@ impl CreateRequest {
 }
 
 impl CreateError {
-    /// A preview can disguise the target, so a team must be accountable for the link.
+    /// Refuses a social preview on an anonymous link. A preview can disguise the target, so a team must be accountable.
     pub(crate) fn check_social_preview(owner: OwnerId, content: &LinkContent) -> Result<(), Self> {
         if owner == OwnerId::ANONYMOUS && !content.options.social.is_empty() {
             return Err(Self::NeedsTeam("social"));
@@ -82,7 +82,7 @@ impl CreateLinks {
         .await
     }
 
-    /// Refuses a new name that would lead to a link of the first domain on one of the domain's other hosts.
+    /// Refuses a new alias if an additional host of `domain` already serves a link of the first domain under that name.
     pub(super) async fn refuse_inherited(&self, domain: DomainId, names: &[&Alias]) -> Result<(), CreateError> {
         let newest_heir = self.domains.by_id(domain).and_then(|domain| {
             domain.other_hosts.iter().filter(|other| other.inherits_names).map(|other| other.number).max()

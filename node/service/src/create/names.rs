@@ -190,8 +190,8 @@ impl CreateLinks {
             return (forms, Vec::new());
         }
         let mut parents = self.parents(domain, alias);
-        // Only an admin is trusted that a code was generated, so this code is checked like an alias. Its caseless form
-        // isn't stored, because the form would work as a name even if the link gets another code.
+        // A sender who isn't an admin could pass any name as the imported `drawn_code`, so it is checked like an alias.
+        // Its caseless form isn't stored, because that would work as a name even if the link gets another code.
         if let Some(code) = &restored.drawn_code {
             forms.extend(self.forms(code, false));
             parents.extend(self.parents(domain, code));
@@ -199,7 +199,8 @@ impl CreateLinks {
         (forms, parents)
     }
 
-    /// The caseless form is stored without `ignore_case` too, so that operators can decide later to ignore case.
+    /// The look-alike and caseless forms of an alias, by which similar aliases are detected. The caseless form is
+    /// stored even if `ignore_case` is off, so that operators can turn it on later.
     fn forms(&self, alias: &Alias, works_in_any_case: bool) -> Vec<AliasForm> {
         let look_alike =
             |alias: &Alias| AliasForm { name: alias.look_alike_form(), sharing: Sharing::Owner, is_stored: true };
@@ -207,7 +208,8 @@ impl CreateLinks {
         let mut forms =
             vec![look_alike(alias), AliasForm { name: alias.caseless_form(), sharing, is_stored: works_in_any_case }];
         if self.resolve.ignore_case {
-            // `PAYPA1` can then be opened as `paypa1`.
+            // With `ignore_case`, `PAYPA1` also works as `paypa1`, which looks like `paypal`. So check that spelling
+            // too.
             forms.push(look_alike(&Alias::from_stored(alias.as_str().to_lowercase())));
         }
         forms

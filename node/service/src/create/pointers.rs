@@ -1,4 +1,4 @@
-//! Gives a link more than one name. Each further name gets a pointer to the link.
+//! Gives a link more than one name. Each further name gets a *pointer*: a row that reserves it and leads to the link.
 //!
 //! **Invariant: one transaction makes the further names work and lists them.** So no name is left over from a request
 //! that was refused or cut off.
@@ -28,7 +28,7 @@ impl CreateError {
 }
 
 impl CreateLinks {
-    /// Adds the request's `other_names`, with their pointers, to a link that isn't stored yet.
+    /// Adds the request's `other_names`, each with a row that leads to the link, to a link that isn't stored yet.
     pub(super) async fn with_other_names(
         &self,
         mut new: NewLink,
@@ -141,7 +141,8 @@ impl CreateLinks {
         Ok(())
     }
 
-    /// Makes the edit that `edit` builds from a pointer for each name. `None` if it doesn't apply to the link.
+    /// Prepares a pointer (a row that leads to `link`) for each name, and applies the edit that `edit` builds from
+    /// them. `None` if the edit doesn't apply to the link.
     async fn edit_names(
         &self,
         by: Editor,
@@ -169,7 +170,7 @@ impl CreateLinks {
         Err(NO_FREE_KEY.into())
     }
 
-    /// The pointer that gives the link with this key another name.
+    /// Builds the row that makes `name` an additional name of the link `to`.
     pub(super) async fn pointer(
         &self,
         to: Key,
@@ -194,7 +195,7 @@ impl CreateLinks {
         takes_spare_key: bool,
     ) -> Result<(), CreateError> {
         match refused {
-            // A custom alias has the code of this key, so the key is skipped.
+            // Somebody chose this link key's generated code as their alias, so try another link key.
             CreateOutcome::KeyTaken if new.alias.is_some() || new.nonce.is_none() => {
                 for _ in 0..1_u32 << tried {
                     new.key = if takes_spare_key { self.spare_keys.next() } else { self.draw().await? };

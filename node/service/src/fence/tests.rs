@@ -70,7 +70,7 @@ async fn a_source_of_blocks_is_refused_if_its_lane_belongs_to_another_one() {
 #[tokio::test]
 async fn a_repair_skips_far_ahead_in_a_lane_of_blocks_each_time() {
     let (store, _dir) = database().await;
-    // On 1 January 2027, a backup can be a year old.
+    // A repair on 1 January 2027 must skip all link keys that a year-old backup may have forgotten.
     let (now_ms, oldest_backup) = (1_798_761_600_000, stint_idgen::allocator::forgotten_links(365 * 86_400_000, true));
     for repairs in 1..=2 {
         claim_block_lane(&store, Lane::Postgres, Some(now_ms)).await.unwrap();

@@ -25,8 +25,8 @@ use tokio::sync::Mutex;
 use super::{CACHED_FOR, IdentifyCallers, MAX_CACHED, ManageKeys};
 use crate::create::Author;
 
-/// A timed signature doesn't identify its key, so it is tried against this many of the most recently used keys with
-/// link scopes. This limits the cost of an unauthenticated request.
+/// A timed signature (YOURLS' hash of a time and a token) doesn't identify its API key, so it is tried against this
+/// many of the most recently used keys with link scopes. This limits the cost of an unauthenticated request.
 const MAX_SIGNING_KEYS: usize = 1000;
 /// How far the time of a signature may be from now, as in YOURLS. WordPress plugins send their local time.
 const SIGNATURE_LIFE_S: u64 = 12 * 3600;
@@ -45,7 +45,7 @@ pub struct Tokens {
     keys: Arc<ManageKeys>,
     /// A cache from the hash of a valid token to the hash of its API key.
     known: Cache<ApiKeyHash, ApiKeyHash>,
-    /// The keys whose timed signatures are checked, and until when this list is used.
+    /// The cached API keys against which YOURLS-style signatures are checked, and when this list expires.
     signers: Mutex<(Signers, Duration)>,
 }
 
@@ -137,7 +137,7 @@ impl Tokens {
         Ok(holder)
     }
 
-    /// Finds the sender of a timed signature.
+    /// Finds the sender of a timed signature: a hash of a timestamp and a token, as YOURLS clients send it.
     pub async fn signed(&self, TimedSignature { timestamp, hash }: TimedSignature<'_>) -> Result<Holder, TokenError> {
         // Some clients send a fraction of a second. The length is limited because the text is hashed for each key.
         let seconds = timestamp.split('.').next().filter(|_| timestamp.len() <= 20).and_then(|text| text.parse().ok());

@@ -120,7 +120,8 @@ impl ManageLinks {
             for other in neighbours.iter().filter(|other| [link.owner, to].contains(&other.link.owner)) {
                 let (upper, lower) = if other.is_above { (&other.link, link) } else { (link, &other.link) };
                 let forwarding = if ignore_case {
-                    // A path in another case belongs to the owner of the oldest name, whichever link answers for it.
+                    // A path such as `TEAM/wiki/x` goes to the owner of the oldest matching name. So a new owner
+                    // matters if any of these links forwards paths.
                     let mut all = [upper, lower].into_iter().chain(neighbours.iter().map(|other| &other.link));
                     all.find(|link| link.options().forward_path)
                 } else {
@@ -180,8 +181,8 @@ impl ManageLinks {
         stored
     }
 
-    /// The link that the name with this key leads to. `None` if that is `link` itself, or if no short domain serves
-    /// both names.
+    /// Loads the link that `key` leads to, for the check of shared paths. `None` if that is `link` itself, or if no
+    /// short domain serves both links' names.
     async fn neighbour(&self, link: &Link, key: Key, is_above: bool) -> Result<Option<Neighbour>, StoreError> {
         let answers_beside = |one: &Link, other: &Link| one.place.is_in(self.domains.names_on(other.domain()));
         let meets = |row: &Link| answers_beside(row, link) || answers_beside(link, row);
@@ -192,7 +193,7 @@ impl ManageLinks {
         Ok(found.filter(|other| other.key != link.key).map(|link| Neighbour { link, is_above }))
     }
 
-    /// The key of the link or pointer that has this stored name or form.
+    /// The link key of the row that holds `name`: a code, an alias, or an alias's normalized form.
     async fn key_of(&self, name: &Alias) -> Result<Option<Key>, StoreError> {
         match self.codec.key(name.as_str()) {
             Some(key) => Ok(Some(key)),

@@ -34,7 +34,8 @@ pub struct HostPreview {
     pub inherits_more: bool,
     /// The links whose target is on the host. Those that would lead to themselves come first.
     pub leading_there: Vec<LeadingLink>,
-    /// The names that an inherited name would shadow, among the operator's list and the names of the host's domain.
+    /// The aliases that would lead to a link of the first domain on the new host, although the operator listed them or
+    /// the host's own domain has them.
     pub taken: Vec<TakenName>,
     /// Whether all links to the host, and all links of its domain, were checked.
     pub is_complete: bool,
@@ -44,7 +45,7 @@ pub struct HostPreview {
 #[derive(Debug)]
 pub struct LeadingLink {
     pub link: Link,
-    /// The link to which `link`'s target would resolve, if the host inherits names.
+    /// The link to which `link`'s target would resolve, if the new host also served the first domain's existing links.
     pub then: Option<Arc<Link>>,
 }
 

@@ -84,7 +84,8 @@ impl NamespaceSettings {
 }
 
 impl NamespaceChange {
-    /// Checks that this change is valid at `now_ms` for a namespace with this shape and the current floor `stored`.
+    /// Checks that this change is valid at `now_ms` for a periodic or scrambled namespace whose next free counter is
+    /// `stored`.
     pub(super) fn check_for(&self, shape: &Shape, stored: u64, now_ms: u64) -> Result<(), BadSetting> {
         refuse(&[("max", self.max.is_some())], DIGITS_DECIDE)?;
         let periodic = match shape {
@@ -92,7 +93,8 @@ impl NamespaceChange {
             Shape::Scrambled { digits } => return self.check_step(*digits, stored),
         };
         refuse(&[("max_block", self.max_block.is_some())], RESERVES_NONE)?;
-        // A floor in a later period would stop the namespace until then. A floor in an earlier period has no effect.
+        // The floor (the next ID to grant) must be in the current day, month or year. A later floor would stop the
+        // namespace until then, and an earlier floor has no effect.
         let Range { start, end } = current_ids(periodic, now_ms).ok_or(BadSetting::TimeZone)?;
         match self.floor {
             Some(floor) if !(start..=end).contains(&floor) => {
@@ -127,7 +129,7 @@ pub struct Rest {
 }
 
 impl Rest {
-    /// The rest of a namespace at `now_ms`, in Unix milliseconds.
+    /// Computes the IDs that a namespace has left at `now_ms`, in Unix milliseconds.
     pub fn of(NamespaceReport { status, shape, .. }: &NamespaceReport, now_ms: u64) -> Self {
         let (spec, granted) = (&status.spec, status.totals.granted);
         let Some((shape, ids)) = shape.as_ref().and_then(|it| Some((it, current_ids(it.periodic()?, now_ms)?))) else {

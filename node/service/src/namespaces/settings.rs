@@ -60,7 +60,7 @@ pub struct NamespaceChange {
     pub max: Option<u64>,
     /// The lowest ID that nodes receive from now on. A value below the current floor changes nothing.
     pub floor: Option<u64>,
-    /// Whether `floor` is above all IDs that were issued, so that a pause can end.
+    /// Resumes a namespace that a restore has paused. The sender asserts that `floor` is above all issued IDs.
     pub resume: bool,
 }
 
@@ -116,7 +116,7 @@ pub enum BadSetting {
         /// One past the last possible ID.
         limit: u64,
     },
-    /// The namespace has no ID at or above the floor.
+    /// The requested floor (the next ID to grant) is beyond the namespace's last ID.
     #[error("this floor would leave no IDs, because they end below {limit}; use a lower one")]
     Floor {
         /// One past the last ID.
@@ -134,7 +134,7 @@ pub enum BadSetting {
     /// The time zone is unknown.
     #[error("use the IANA name of a time zone, such as `Europe/Berlin` or `UTC`")]
     TimeZone,
-    /// The floor of a periodic namespace isn't in the current period.
+    /// The requested floor (the next ID to grant) isn't in the namespace's current day, month or year.
     #[error("use a whole number of the current period as the floor, from {first} to {last}")]
     FloorOfPeriod {
         /// The lowest possible floor.
@@ -142,7 +142,7 @@ pub enum BadSetting {
         /// The highest possible floor, which leaves no ID in this period.
         last: u64,
     },
-    /// The floor would take more than a tenth of a scrambled namespace at once.
+    /// The requested floor (the next counter to grant) would skip more than a tenth of a scrambled namespace at once.
     #[error(
         "this would use up more than a tenth of the namespace for good. The floor is a counter, not an ID: find it with \
          `stint namespaces counters`, from only IDs that the namespace has issued. If it is right, first raise the floor \
@@ -194,7 +194,7 @@ const fn check_quota(quota: Option<u64>) -> Result<(), BadSetting> {
 }
 
 impl NamespaceChange {
-    /// The settings after the change, and the counter of its floor.
+    /// The settings after the change, and the requested `floor`, converted from an ID to its position in the namespace.
     pub(crate) fn applied_to(self, spec: NamespaceSpec) -> Result<(NamespaceSpec, Option<u64>), BadSetting> {
         check_quota(self.quota.flatten())?;
         let (current, limit) = (spec.limit - 1, if spec.limit <= INT53_LIMIT { INT53_LIMIT } else { INT64_LIMIT });
@@ -208,7 +208,8 @@ impl NamespaceChange {
         let floor = match self.floor {
             None if self.resume => return Err(BadSetting::Resume),
             None => None,
-            // Accept the limit itself as a floor, because a used-up namespace could otherwise never be resumed.
+            // Accept one past the last ID as the point to continue at, or a paused, used-up namespace could never be
+            // resumed.
             Some(id) if self.resume && id == limit => Some(spec.counter_limit()),
             Some(id) => Some(spec.counter_from(id).ok_or(BadSetting::Floor { limit })?),
         };

@@ -18,13 +18,14 @@ pub struct Supply {
     pub name: NamespaceName,
     /// What the namespace's IDs look like. `None` if they are plain counters.
     pub shape: Option<Shape>,
-    /// The prefix of the pattern that the namespace belongs to.
+    /// The prefix of the pattern that the namespace belongs to, such as `tickets.` for `tickets.*`.
     pub pattern: Option<NamespaceName>,
     /// How many IDs nodes can receive in total. `None` means no limit.
     pub quota: Option<u64>,
     /// How much of the namespace's range or quota is used, in percent.
     pub used_percent: f64,
-    /// Whether the namespace grants no IDs until an operator sets its floor.
+    /// Whether a restore has paused the namespace: it grants no IDs until an operator sets the ID at which it
+    /// continues.
     pub is_paused: bool,
     /// How many IDs can still be granted. For a periodic namespace, only the current period counts.
     pub left: u64,
@@ -42,7 +43,7 @@ impl Supply {
         self.used_percent >= 80.0
     }
 
-    /// The supply of a namespace that has issued these IDs lately.
+    /// Computes how many IDs a namespace has left, and how long they last at the rate of its `recent` grants.
     pub(super) fn new(report: NamespaceReport, recent: Option<RecentGrants>, now_ms: u64) -> Self {
         let rate = recent.filter(|recent| recent.ids > 0).map(|recent| {
             let span_ms = now_ms.saturating_sub(recent.since_ms).max(MIN_SPAN_MS);

@@ -1,4 +1,5 @@
-//! Ends the pause of a pattern's namespaces, each above its own highest ID. Every step can be repeated.
+//! Resumes the namespaces that match a pattern, such as `tickets.*`, after a restore has paused them. Each continues
+//! above its own highest ID. Every step can be repeated.
 
 use futures_util::future::try_join_all;
 use stint_idgen::allocator::{Command, NamespaceName, PatternStatus};
@@ -23,7 +24,7 @@ fn invalid(field: &'static str, reason: impl Into<String>) -> NamespaceError {
 }
 
 impl ManagePatterns {
-    /// Checks the highest IDs of a change, and converts them to floors.
+    /// Validates the request's `highest_ids`, and returns the counter at which each of these namespaces continues.
     pub(super) async fn own_floors(
         &self,
         pattern: &PatternStatus,
@@ -59,11 +60,12 @@ impl ManagePatterns {
                 format!("`{name}` has no ID {highest}: its IDs end below {}", spec.limit),
             ));
         }
-        // The stored floor can be higher, if the last issued IDs never reached the client's table.
+        // The allocators' counter (`lowest`) can be higher, if the last issued IDs never reached the client's table.
         Ok((name.clone(), spec.counter_from(highest + 1).unwrap_or_else(|| spec.counter_limit()).max(lowest)))
     }
 
-    /// Resumes each namespace at its floor, and recreates any that a restore has lost. Returns the updated pattern.
+    /// Resumes each paused namespace at its counter in `floors`, and recreates any that a restore has lost. Returns the
+    /// updated pattern.
     pub(super) async fn resume_each(
         &self,
         by: &Permit<Administer>,

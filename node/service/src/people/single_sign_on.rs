@@ -33,7 +33,7 @@ impl ManagePeople {
         replaced?;
         self.store.tidy_person(id).await?;
         let person = self.store.find_person(id).await?.ok_or(PeopleError::NoRole)?;
-        // Somebody without a role is only kept if they were removed from a team.
+        // `tidy_person` has kept this person. If they have no role, treat them as removed by an admin.
         let team = person.first_team().ok_or(PeopleError::Removed)?;
         Ok(SignedIn { credential: Credential::of(&person, team), lifetime: LIFETIME })
     }
@@ -73,7 +73,7 @@ impl ManagePeople {
         self.replace_roles(person, &wanted).await
     }
 
-    /// The team that a rule names. If there is none, it is created.
+    /// The team that a single sign-on rule names, by name or as `#7`. If there is none, it is created.
     async fn team_of_rule(&self, person: &Person, name: &Title) -> Result<Team, StoreError> {
         if let Some(own) = person.memberships.iter().find(|membership| membership.team.name == *name) {
             return Ok(own.team.clone());

@@ -28,7 +28,8 @@ pub enum TeamRefusal {
     /// The built-in team `admin`.
     #[error("the admin key works for this team, so it stays as it is")]
     BuiltIn,
-    /// The next sign-in would create another team with the old name, and move its people there.
+    /// The single sign-on settings use the team's name. After a rename, the next sign-in would create another team with
+    /// the old name, and move the people there.
     #[error(
         "the settings of single sign-on use this team’s name; first write #{0} in its place in sso.default_team and \
          sso.roles, and restart the nodes"

@@ -77,7 +77,7 @@ impl ResolveLinks {
         }
     }
 
-    /// Finds the link with this name, or with this form of a name, among `names`.
+    /// Finds a link by a code, an alias, or an alias's normalized form, on a host that serves `names`.
     pub(super) async fn find_on(
         &self,
         names: NameSet,

@@ -31,7 +31,8 @@ impl ResolveLinks {
                 continue;
             }
             if self.find_older(Some(host), &entry.1, unconfirmed).await?.is_some() {
-                // No names are stored under the host's number, so this set has only the inherited names.
+                // No aliases are stored under a host's number, so this selects only those inherited from the first
+                // domain.
                 return Ok(NameSet { domain: Some(host), older_than: Some(host) });
             }
             if unconfirmed.is_none() {
@@ -41,7 +42,8 @@ impl ResolveLinks {
         Ok(NameSet::given_on(domain))
     }
 
-    /// The first domain's link that `path` would reach by inheritance on `host`. `None` stands for a host added now.
+    /// The link that `path` matches among those that the first domain had when `host` was added. A `host` of `None`
+    /// stands for a host added now.
     pub(crate) async fn inherited_link(
         &self,
         host: Option<DomainId>,

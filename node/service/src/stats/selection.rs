@@ -86,7 +86,7 @@ impl Selection {
         matches!(&self.source, Source::Groups(filter) if !filter.tags.is_empty())
     }
 
-    /// The subjects whose clicks are added up.
+    /// The links, or groups of links (tags, owners, domains), whose clicks are added up.
     pub(super) fn subjects(&self) -> Vec<Subject> {
         match &self.source {
             Source::Single(subject) => vec![*subject],
@@ -101,8 +101,8 @@ impl Selection {
         }
     }
 
-    /// For a selection of only the first domain: the subjects of all further domains, which are subtracted from the
-    /// total, and the subjects of the first domain itself.
+    /// `None` unless only the first domain (`http.public_url`) is selected. Its clicks are the total minus those of all
+    /// further domains, so this returns the statistics to subtract, and then the first domain's own.
     pub(super) fn first_domain(&self) -> Option<[Vec<Subject>; 2]> {
         let Source::Groups(LinkFilter { owners, domain: OnDomain::First, .. }) = &self.source else { return None };
         let further = owners.iter().copied().map(Subject::further_domains).collect();

@@ -54,7 +54,7 @@ pub struct Top {
 }
 
 impl Top {
-    /// Ranks links whose clicks were read by subject, for the period and the one before.
+    /// Ranks links by the per-link click counts that were already read for the period and the period before.
     pub(super) fn of_histories(links: &[Link], period: &History, before: &History, ignores_case: bool) -> Self {
         let ranked = links.iter().map(|link| {
             let count = |history: &History| history.by_subject.get(&Subject::link(link.key)).copied().unwrap_or(0);
@@ -109,7 +109,7 @@ impl LinkStats {
         let affordable = (MAX_ROWS / request.top_period.days().count()).max(3 * request.top_links);
         let mut links = unranked(&candidates);
         self.rank_links(&mut links[..affordable.min(candidates.len())], request.top_links, of, request).await?;
-        // The rows of a tag have its clicks on all domains, and say nothing about other tags.
+        // Rank tags only in unfiltered reports, because a tag's statistics can't be split by domain or by another tag.
         let tags = if is_of_team && filter.domain == OnDomain::Any && filter.tags.is_empty() && of.campaign.is_none() {
             self.rank_tags(add_up_tags(&links, of.ignores_case), request).await?
         } else {
@@ -192,7 +192,7 @@ impl LinkStats {
         Ok((ranked.into_iter().map(|(_, link)| link).filter(|link| seen.insert(link.key)).collect(), true))
     }
 
-    /// The clicks of each item in a period. An item is given as the subjects to add up.
+    /// The clicks of each item (a link or tag) in a period. An item lists the stored statistics that add up to it.
     async fn count(
         &self,
         items: &[Vec<Subject>],

@@ -14,10 +14,10 @@ use crate::changes::FollowChanges;
 
 /// How often the change record is polled if no node announces a change. Changes must be visible within a second.
 const READ_EVERY: Duration = Duration::from_millis(500);
-/// The shortest time between two reads, however many hints arrive.
+/// The shortest time between two reads of the change record, however many changes other nodes announce.
 const READ_AT_MOST_EVERY: Duration = Duration::from_millis(20);
 
-/// Reads the record regularly until `stop` is cancelled. `hints` triggers the next read early.
+/// Reads the change record regularly until `stop` is cancelled. `hints` triggers the next read early.
 pub async fn follow_changes(
     mut changes: FollowChanges,
     hints: Arc<Notify>,
@@ -65,7 +65,7 @@ pub async fn follow_changes(
     }
 }
 
-/// Updates the metric for the time since the record was last read. Never returns.
+/// Updates the metric for the time since the change record was last read. Never returns.
 async fn measure(metrics: &CacheMetrics, clock: &dyn Clock, last_read: Duration) -> std::convert::Infallible {
     loop {
         sleep(READ_EVERY).await;
@@ -89,7 +89,7 @@ mod tests {
 
     use super::*;
 
-    /// An empty record that reports when it is read.
+    /// An empty change record that reports when it is read.
     #[derive(Debug)]
     struct EmptyFeed(mpsc::Sender<Instant>);
 

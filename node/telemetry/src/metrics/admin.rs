@@ -36,17 +36,18 @@ impl AdminMetrics {
         Self { registry: registry.clone(), ready, components: Arc::default() }
     }
 
-    /// `stint_ready`
+    /// `stint_ready`: whether the node is ready for requests.
     pub fn set_ready(&self, is_ready: bool) {
         self.ready.set(f64::from(u8::from(is_ready)));
     }
 
-    /// `stint_works{use}`
+    /// `stint_works{use}`: whether redirects, new links or IDs work on this node. `share` is 1 (yes), 0.5 (partly) or 0
+    /// (no).
     pub fn set_works(&self, usage: &'static str, share: f64) {
         self.registry.gauge("stint_works", &[("use", usage)]).set(share);
     }
 
-    /// `stint_db_writes_blocked{cause}`
+    /// `stint_db_writes_blocked{cause}`: 1 for the cause that blocks database writes, and 0 for all other causes.
     pub fn set_write_blocker(&self, current: Option<Cause>) {
         for cause in Cause::ALL {
             let gauge = self.registry.gauge("stint_db_writes_blocked", &[("cause", cause.name())]);
@@ -54,7 +55,7 @@ impl AdminMetrics {
         }
     }
 
-    /// `stint_component_ok{component}`
+    /// `stint_component_ok{component}`: 0 while `/readyz` reports a problem with the component, otherwise 1.
     pub fn set_component(&self, component: &'static str, is_well: bool) {
         let register = |name: &&'static str| self.registry.gauge("stint_component_ok", &[("component", name)]);
         self.components.get(component, register).set(f64::from(u8::from(is_well)));

@@ -14,28 +14,31 @@ pub struct CacheMetrics {
     pub links: CacheReads,
     /// Cache hits and misses with the label `what="alias"`.
     pub aliases: CacheReads,
-    /// `stint_cache_errors_total`
+    /// `stint_cache_errors_total`: failed requests to Redis.
     pub errors: Counter,
-    /// `stint_cache_dropped_writes_total{reason="full"}`
+    /// `stint_cache_dropped_writes_total{reason="full"}`: writes to Redis that were dropped because their queue was
+    /// full.
     pub dropped_full: Counter,
-    /// `stint_cache_dropped_writes_total{reason="stale"}`: outdated before they could be written.
+    /// `stint_cache_dropped_writes_total{reason="stale"}`: cache values that were outdated before they could be
+    /// written.
     pub dropped_stale: Counter,
-    /// `stint_cache_dropped_writes_total{reason="untrusted"}`: while Redis was unreachable or changes were replayed.
+    /// `stint_cache_dropped_writes_total{reason="untrusted"}`: writes that were dropped while Redis was unreachable, or
+    /// was catching up on link changes.
     pub dropped_untrusted: Counter,
-    /// `stint_cache_trusted`
+    /// `stint_cache_trusted`: 1 while the node uses the values in Redis, and 0 while they may be outdated.
     pub trusted: Gauge,
-    /// `stint_changes_lag_seconds`
+    /// `stint_changes_lag_seconds`: the time since the node last read the change record (the log of link changes).
     pub changes_lag: Gauge,
-    /// `stint_changes_missing`
+    /// `stint_changes_missing`: sequence numbers that the change record has skipped, but that may still appear.
     pub changes_missing: Gauge,
 }
 
 /// The hits and misses of the shared cache, for one kind of value.
 #[derive(Clone, Debug)]
 pub struct CacheReads {
-    /// `stint_cache_hits_total{tier="l2"}`
+    /// `stint_cache_hits_total{tier="l2"}`: lookups for which Redis had a value.
     pub hits: Counter,
-    /// `stint_cache_misses_total{tier="l2"}`
+    /// `stint_cache_misses_total{tier="l2"}`: lookups for which Redis had no value.
     pub misses: Counter,
 }
 

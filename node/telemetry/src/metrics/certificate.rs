@@ -2,7 +2,7 @@
 
 use super::Registry;
 
-/// `stint_cluster_certificate_expiry_timestamp_seconds`: `expires_at` is in seconds since 1970.
+/// `stint_cluster_certificate_expiry_timestamp_seconds`: when the node's certificate expires, in Unix seconds.
 pub fn set_certificate_expiry(registry: &Registry, expires_at: i64) {
     let help = "When this node's certificate for connections to allocators and nodes expires, in Unix seconds. It is \
                 read at startup. Only with `cluster.tls`.";

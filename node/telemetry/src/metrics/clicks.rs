@@ -18,7 +18,7 @@ pub struct ClickMetrics {
     pub shed: Counter,
     /// `stint_clicks_total{outcome="counted"}`: added to the statistics by this node, whichever node collected them.
     pub counted: Counter,
-    /// `stint_click_chunks_total{outcome="streamed"}`: handed to Redis.
+    /// `stint_click_chunks_total{outcome="streamed"}`: chunks of click counts that were sent to Redis.
     pub streamed: Counter,
     /// `stint_click_chunks_total{outcome="direct"}`: written to the database without Redis.
     pub direct: Counter,
@@ -26,16 +26,16 @@ pub struct ClickMetrics {
     pub consumed: Counter,
     /// `stint_click_chunks_total{outcome="damaged"}`: found in Redis unreadable and moved aside.
     pub damaged: Counter,
-    /// `stint_click_chunks_total{outcome="stale"}`: too old to recognize whether they were already counted, and moved
-    /// aside.
+    /// `stint_click_chunks_total{outcome="stale"}`: chunks of clicks that were moved aside uncounted, because they are
+    /// too old for the check for duplicates.
     pub stale: Counter,
     /// `stint_click_delay_seconds{stage="stream"}`: the age of the oldest entry in Redis.
     pub stream_delay: Delay,
     /// `stint_click_delay_seconds{stage="queue"}`: the age of the oldest batch in the database's queue.
     pub queue_delay: Delay,
-    /// `stint_task_failures_total{task="click-counting"}`
+    /// `stint_task_failures_total{task="click-counting"}`: failed attempts to add queued clicks to the statistics.
     pub counting: TaskMonitor,
-    /// `stint_task_failures_total{task="click-cleanup"}`
+    /// `stint_task_failures_total{task="click-cleanup"}`: failed attempts to delete old statistics.
     pub cleanup: TaskMonitor,
     pub streaming: TaskMonitor,
     pub consuming: TaskMonitor,
@@ -110,7 +110,7 @@ impl ClickMetrics {
         }
     }
 
-    /// `stint_click_stream_entries`, if Redis reported it.
+    /// `stint_click_stream_entries`: how many chunks of clicks wait in Redis. `None` if Redis didn't answer.
     pub fn set_stream_entries(&self, entries: Option<usize>) {
         let entries = entries.map(|entries| u32::try_from(entries).unwrap_or(u32::MAX));
         self.stream_entries.set(entries.map_or(f64::NAN, f64::from));

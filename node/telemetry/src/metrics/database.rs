@@ -64,17 +64,18 @@ impl DatabaseMetrics {
         }
     }
 
-    /// `stint_db_primary_timeline`
+    /// `stint_db_primary_timeline`: the primary's Postgres timeline, which each failover raises. 0 without a primary.
     pub fn set_timeline(&self, timeline: Option<u32>) {
         self.timeline.set(timeline.map_or(0.0, f64::from));
     }
 
-    /// `stint_db_primary_changes_total`
+    /// `stint_db_primary_changes_total`: counts a switch to another primary, as after a failover.
     pub fn count_change(&self) {
         self.changes.increment(1);
     }
 
-    /// `stint_db_replica_lag_seconds`, if it is known, and `stint_db_replica_in_rotation`
+    /// Sets a replica's lag, if known (`stint_db_replica_lag_seconds`), and whether the node reads from the replica
+    /// (`stint_db_replica_in_rotation`).
     pub fn set_replica(&self, replica: &str, server: &str, lag: Option<Duration>, in_rotation: bool) {
         let labels = [("replica", replica), ("server", server)];
         let handles = self.replicas.get(replica.to_owned(), |_| Replica {
@@ -95,7 +96,7 @@ impl DatabaseMetrics {
         }
     }
 
-    /// `stint_db_pool_connections{pool,state}`
+    /// `stint_db_pool_connections{pool,state}`: the idle and used connections of a pool.
     pub fn set_connections(&self, pool: &str, open: u32, idle: usize) {
         let handles = self.pools.get(pool.to_owned(), |pool| {
             let gauge = |state| self.registry.gauge("stint_db_pool_connections", &[("pool", pool), ("state", state)]);

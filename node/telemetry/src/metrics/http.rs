@@ -38,7 +38,7 @@ impl HttpMetrics {
         Self { registry: registry.clone(), routes: Arc::default() }
     }
 
-    /// `stint_http_requests_total{route, method, status}`
+    /// `stint_http_requests_total{route, method, status}`: counts an answered request.
     pub fn count(&self, route: &str, method: Method, status: u16) {
         let known = self.routes.read();
         if let Some(counter) = known.get(route).and_then(|route| route.requests.get(&(method, status))) {
@@ -51,7 +51,7 @@ impl HttpMetrics {
         self.route(route, |handles| drop(handles.requests.insert((method, status), counter)));
     }
 
-    /// `stint_http_request_duration_seconds{route}`
+    /// `stint_http_request_duration_seconds{route}`: records how long a request took.
     pub fn time(&self, route: &str, took: Duration) {
         let known = self.routes.read();
         if let Some(handles) = known.get(route) {

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::{Family, Registry};
 use crate::failing::TaskMonitor;
 
-/// The latest headroom of each namespace and source. Gauges can't be read back.
+/// How long the reserved IDs last, by namespace and source. This copy exists because gauges can't be read back.
 pub(super) type Headrooms = Arc<Mutex<BTreeMap<(NamespaceName, &'static str), Headroom>>>;
 
 /// How long reserved IDs last.
@@ -30,14 +30,14 @@ pub struct Headroom {
 #[derive(Clone, Debug)]
 pub struct IdMetrics {
     pub refills: TaskMonitor,
-    /// `stint_ids_issued_total{namespace="links"}`. This counter has its own field because every new link increments
-    /// it.
+    /// `stint_ids_issued_total{namespace="links"}`: issued link keys. This counter has its own field because every new
+    /// link increments it.
     pub issued_to_links: Counter,
-    /// `stint_id_stalls_total`
+    /// `stint_id_stalls_total`: requests that had to wait for a block of IDs.
     pub stalls: Counter,
-    /// `stint_id_refill_duration_seconds`
+    /// `stint_id_refill_duration_seconds`: the time from requesting a block of IDs to receiving it, with retries.
     pub refill_duration: Histogram,
-    /// `stint_id_source_repairs_total{source}`
+    /// `stint_id_source_repairs_total{source}`: how often the source had lost its count of IDs and was corrected.
     pub repairs: Counter,
     registry: Registry,
     source: &'static str,
@@ -85,15 +85,15 @@ impl IdMetrics {
         }
     }
 
-    /// `stint_ids_issued_total{namespace, source}`
+    /// `stint_ids_issued_total{namespace, source}`: the counter of a namespace's issued IDs.
     pub fn issued(&self, namespace: &NamespaceName) -> Counter {
         self.issued.get(namespace.clone(), |name| {
             self.registry.counter("stint_ids_issued_total", &[("namespace", name.as_str()), ("source", self.source)])
         })
     }
 
-    /// `stint_id_headroom_seconds{namespace, source}`. The source is a label because a fallback has IDs of the same
-    /// namespace.
+    /// `stint_id_headroom_seconds{namespace, source}`: how long the reserved IDs last at the current rate. The source
+    /// is a label because a fallback has IDs of the same namespace.
     pub fn set_headroom(&self, namespace: &NamespaceName, headroom: Duration, is_starved: bool) {
         const DAY: Duration = Duration::from_hours(24);
         let headroom = headroom.min(DAY);
@@ -111,7 +111,8 @@ impl IdMetrics {
         failing.set(u8::from(is_starved));
     }
 
-    /// `stint_id_lane_used_ratio{lane}`. Also logs a warning when generated codes will soon get longer.
+    /// `stint_id_lane_used_ratio{lane}`: the used fraction of the 7-character codes in a lane (one source's range of
+    /// link keys). Also logs a warning when generated codes will soon get longer.
     pub fn set_lane_used(&self, lane: Lane, counter: u64) {
         const WARNING_THRESHOLD: f64 = 0.8;
         let name = match lane {
@@ -133,7 +134,7 @@ impl IdMetrics {
 }
 
 impl Registry {
-    /// The latest values of `stint_id_headroom_seconds`, by namespace and source. A page shows them to operators.
+    /// How long the reserved IDs last (`stint_id_headroom_seconds`), by namespace and source, for the operators' page.
     pub fn id_headroom(&self) -> BTreeMap<(NamespaceName, &'static str), Headroom> {
         self.headroom.lock().clone()
     }
@@ -155,7 +156,7 @@ impl FallbackMetrics {
         Self { registry: registry.clone(), switches: Arc::default() }
     }
 
-    /// `stint_id_source_switches_total{from, to}`
+    /// `stint_id_source_switches_total{from, to}`: counts a switch to another source of link keys.
     pub fn count_switch(&self, from: &'static str, to: &'static str) {
         let register = |(from, to): &(&'static str, &'static str)| {
             self.registry.counter("stint_id_source_switches_total", &[("from", from), ("to", to)])

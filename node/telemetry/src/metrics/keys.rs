@@ -14,7 +14,7 @@ use crate::failing::TaskMonitor;
 #[derive(Clone, Debug)]
 pub struct KeyMetrics {
     pub file_reads: TaskMonitor,
-    /// `stint_keys_file_broken`
+    /// `stint_keys_file_broken`: 1 while the file of API keys can't be used, and the node keeps its earlier keys.
     pub file_broken: Gauge,
     registry: Registry,
     /// The counters by namespace, then by the API key's name. With a tuple as the map's key, each lookup would copy
@@ -35,7 +35,8 @@ impl KeyMetrics {
         }
     }
 
-    /// `stint_ids_issued_by_key_total{namespace, key}`. `label` returns the namespace's name in metrics.
+    /// `stint_ids_issued_by_key_total{namespace, key}`: counts the IDs issued to an API key. `label` returns the
+    /// namespace's name in metrics.
     pub fn count_issued(
         &self,
         namespace: &NamespaceName,

@@ -13,7 +13,7 @@ pub struct LimitMetrics {
     pub anonymous: Counter,
     /// `stint_rate_limited_total{policy="guess"}`: requests of an address that guessed too many links or API keys.
     pub guess: Counter,
-    /// `stint_rate_limited_total{policy="follow"}`
+    /// `stint_rate_limited_total{policy="follow"}`: redirects that the rate limit refused.
     pub follow: Counter,
 }
 

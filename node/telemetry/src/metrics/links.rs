@@ -7,17 +7,17 @@ use super::Registry;
 /// Metrics of creating and following links. All handles are registered at the start: following is the hot path.
 #[derive(Clone, Debug)]
 pub struct LinkMetrics {
-    /// `stint_redirects_total{tier="l1", outcome="found"}`
+    /// `stint_redirects_total{tier="l1", outcome="found"}`: redirects served from the node's memory.
     pub found_in_l1: Counter,
-    /// `stint_redirects_total{tier="l2", outcome="found"}`
+    /// `stint_redirects_total{tier="l2", outcome="found"}`: redirects served from Redis.
     pub found_in_l2: Counter,
-    /// `stint_redirects_total{tier="replica", outcome="found"}`
+    /// `stint_redirects_total{tier="replica", outcome="found"}`: redirects served from a database replica.
     pub found_on_replica: Counter,
-    /// `stint_redirects_total{tier="primary", outcome="found"}`
+    /// `stint_redirects_total{tier="primary", outcome="found"}`: redirects served from the primary database.
     pub found_on_primary: Counter,
-    /// `stint_redirects_total{tier="store", outcome="found"}`: in the embedded database.
+    /// `stint_redirects_total{tier="store", outcome="found"}`: redirects served from the embedded database.
     pub found_in_store: Counter,
-    /// `stint_redirects_total{tier="", outcome="missing"}`
+    /// `stint_redirects_total{tier="", outcome="missing"}`: requests for a link that doesn't exist.
     pub missing: Counter,
     /// `stint_redirects_total{tier="", outcome="gone"}`: deleted, disabled, expired, not active yet or used up.
     pub gone: Counter,
@@ -25,21 +25,21 @@ pub struct LinkMetrics {
     pub blocked: Counter,
     /// `stint_redirects_total{tier="", outcome="locked"}`: the password is missing or wrong.
     pub locked: Counter,
-    /// `stint_redirects_total{tier="", outcome="failed"}`
+    /// `stint_redirects_total{tier="", outcome="failed"}`: redirects that failed with a server error.
     pub failed: Counter,
-    /// `stint_links_created_total{outcome="created"}`
+    /// `stint_links_created_total{outcome="created"}`: requests that created a new link.
     pub created: Counter,
-    /// `stint_links_created_total{outcome="reused"}`
+    /// `stint_links_created_total{outcome="reused"}`: requests that got an existing link instead of a new one.
     pub reused: Counter,
-    /// `stint_links_created_total{outcome="refused"}`
+    /// `stint_links_created_total{outcome="refused"}`: requests for a new link that failed with a client error.
     pub refused: Counter,
-    /// `stint_links_created_total{outcome="failed"}`
+    /// `stint_links_created_total{outcome="failed"}`: requests for a new link that failed with a server error.
     pub create_failed: Counter,
-    /// `stint_write_batch_links`
+    /// `stint_write_batch_links`: how many new links each transaction writes.
     pub batch_size: Histogram,
-    /// `stint_link_reports_total`
+    /// `stint_link_reports_total`: visitors' reports of abusive links.
     pub reports: Counter,
-    /// `stint_domain_lists_broken`
+    /// `stint_domain_lists_broken`: how many blocklist or allowlist files can't be used at the moment.
     pub broken_lists: Gauge,
 }
 

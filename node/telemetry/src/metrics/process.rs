@@ -34,7 +34,7 @@ impl ProcessMetrics {
     /// Reads the current values.
     #[expect(clippy::cast_precision_loss, reason = "rounding above 2^53 does no harm")]
     pub(super) fn update(&self) {
-        // The crate's `Collector` would export the CPU time in whole seconds, or with the type of a gauge.
+        // `metrics_process::Collector` would export the CPU time in whole seconds, or with the type of a gauge.
         let now = metrics_process::collector::collect();
         for (gauge, value) in [
             (&self.cpu_seconds, now.cpu_seconds_total),

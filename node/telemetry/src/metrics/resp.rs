@@ -4,7 +4,7 @@ use metrics::Counter;
 
 use super::Registry;
 
-/// `stint_resp_commands_total{outcome}`
+/// `stint_resp_commands_total{outcome}`: the commands received over the Redis protocol, by outcome.
 #[derive(Clone, Debug)]
 pub struct RespMetrics {
     /// Commands that succeeded.

@@ -4,7 +4,7 @@ use metrics::Counter;
 
 use super::Registry;
 
-/// `stint_sign_in_failures_total{reason}`
+/// `stint_sign_in_failures_total{reason}`: failed sign-ins to the pages, by reason.
 #[derive(Clone, Debug)]
 pub struct SignInMetrics {
     pub wrong_password: Counter,

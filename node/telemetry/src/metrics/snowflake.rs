@@ -62,12 +62,12 @@ impl SnowflakeMetrics {
         }
     }
 
-    /// `stint_snowflake_lease_remaining_seconds`
+    /// `stint_snowflake_lease_remaining_seconds`: the time until the lease of this node's worker ID ends.
     pub fn set_lease_remaining(&self, remaining: Duration) {
         self.lease_remaining.set(remaining.as_secs_f64());
     }
 
-    /// `stint_snowflake_discarded_total{reason}`
+    /// `stint_snowflake_discarded_total{reason}`: counts an ID that was generated, but failed a check.
     pub fn count_discarded(&self, what: Discard) {
         for (_, counter) in self.discarded.iter().filter(|(known, _)| *known == what) {
             counter.increment(1);

@@ -1,4 +1,4 @@
-//! The codes of countries and languages that rules can name. A rule with another one would never match.
+//! The country and language codes that redirect rules can use. A rule with any other code would never match.
 
 /// ISO 3166-1, and `XK`, which databases of addresses use for Kosovo. Sorted, with a space after each code.
 const COUNTRIES: &str = "\

@@ -2,12 +2,14 @@
 
 use super::DomainId;
 
-/// The names of one domain, and those that a host has inherited from the first domain.
+/// The codes and aliases that a host serves: those of its own short domain, and those that it has inherited from the
+/// first domain (`http.public_url`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NameSet {
-    /// The domain. `None` is the first one.
+    /// The host's own short domain. `None` is the first domain (`http.public_url`).
     pub domain: Option<DomainId>,
-    /// The host inherits the first domain's names from before this domain ID was assigned. `None` if it inherits none.
+    /// The host also serves the codes and aliases that the first domain (`http.public_url`) had before this domain ID
+    /// was assigned. `None` if it serves none of them.
     pub older_than: Option<DomainId>,
 }
 
@@ -20,8 +22,8 @@ impl NameSet {
         Self { domain, older_than: None }
     }
 
-    /// The host's number, if an inherited name can collide with a name of the host's own domain. That can happen if the
-    /// host was added later than the domain.
+    /// The host's number, if one alias can mean two links on it: a link of its own domain, and a link inherited from
+    /// the first domain. That can happen if the host was added later than its domain.
     pub fn overlap(self) -> Option<DomainId> {
         self.older_than.filter(|_| self.older_than > self.domain)
     }

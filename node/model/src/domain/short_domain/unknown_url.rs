@@ -1,4 +1,5 @@
-//! Puts what a visitor has requested into the URL for unknown codes, so that an earlier shortener can answer.
+//! Builds the fallback redirect for unknown codes from a URL such as `https://old.example/{path}`, so that the
+//! shortener that Stint replaced can answer.
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 

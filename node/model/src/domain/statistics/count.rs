@@ -11,10 +11,11 @@ use crate::domain::access::OwnerId;
 
 /// The most clicks in one count: more than all nodes redirect while a database is down.
 pub const MAX_CLICKS: u64 = 1 << 48;
-/// The fixed overhead of writing a subject's rows, in the unit of [`Count::cost`] (bytes).
+/// The fixed overhead of writing the statistics rows of one link or group of links, in the unit of [`Count::cost`]
+/// (bytes).
 const COST_OF_ROWS: usize = 128;
 
-/// The clicks on a subject in one period.
+/// The clicks on a subject (a link, or a group of links) in one period.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Count {
     pub subject: Subject,
@@ -30,7 +31,7 @@ pub struct Groups {
     /// If set, the clicks also count for this owner and for [`Subject::ALL`]. Older releases send a separate count for
     /// each group instead.
     pub owner: Option<OwnerId>,
-    /// The subjects of the link's tags and domain.
+    /// The link's tags and short domain, each as the [`Subject`] under which its clicks are stored.
     pub others: Vec<Subject>,
 }
 
@@ -49,7 +50,7 @@ struct Stored<'a> {
 }
 
 impl Groups {
-    /// The subject of each group.
+    /// The groups whose statistics get the clicks: the link's tags, its domain, its owner, and all links.
     pub fn subjects(&self) -> impl Iterator<Item = Subject> {
         let of_owner = self.owner.into_iter().flat_map(|owner| [Subject::owner(owner), Subject::ALL]);
         self.others.iter().copied().chain(of_owner)
@@ -67,8 +68,8 @@ impl Count {
         if self.subject.is_link() { self.tally.people } else { 0 }
     }
 
-    /// What it costs to add this count to the rows of one subject, in bytes. The result must not change, because nodes
-    /// of all releases divide large chunks by it.
+    /// The estimated work of adding this count to the statistics of one link or group, in bytes. The formula must not
+    /// change, because nodes of all releases must split a large chunk of clicks at the same points.
     pub fn cost(&self) -> usize {
         COST_OF_ROWS + self.tally.size() + size_of_val(&self.groups.others[..])
     }

@@ -28,8 +28,8 @@ pub enum Period {
     Quarter(Quarter),
 }
 
-/// Days in some time zone. Their clicks are those of the same dates in UTC, corrected at each end by the quarter hours
-/// between that end and midnight in UTC. So counting them reads hardly more than one row a day.
+/// A range of days in some time zone. Its clicks are the sum of the daily UTC rows with the same dates, corrected at
+/// each end by the quarter hours between local and UTC midnight. So counting reads hardly more than one row a day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
     /// The first date.
@@ -64,7 +64,8 @@ impl Window {
         }
     }
 
-    /// Whether the clicks of a period are added (1), subtracted (-1) or left out (0).
+    /// How the row of `period` enters this window's total: added (1), subtracted (-1) or left out (0). Quarter-hour
+    /// rows correct the daily UTC rows for the time zone.
     pub fn sign(self, period: Period) -> i64 {
         let of_date = i64::from((self.first..=self.last).contains(&period.day()));
         match period {

@@ -9,9 +9,9 @@ use crate::domain::access::OwnerId;
 use crate::domain::label::caseless;
 use crate::domain::short_domain::DomainId;
 
-/// Tags have the numbers from 2^61 on.
+/// The statistics of tags are stored under numbers from 2^61 on, above all link keys.
 const TAGS: i64 = 1 << 61;
-/// Owners have the numbers from 2^62 on.
+/// The statistics of owners are stored under numbers from 2^62 on.
 const OWNERS: i64 = 1 << 62;
 /// The low bits of a subject's number, which hold the owner's ID. The bits above them select the domain.
 const OWNER_BITS: u32 = 32;
@@ -56,7 +56,8 @@ impl Subject {
         Self(TAGS | (hash & (TAGS - 1)))
     }
 
-    /// A second spelling of a tag on the same link, such as `xmas` after `Xmas`.
+    /// A second spelling of a tag on the same link, such as `xmas` after `Xmas`. Its clicks are stored separately, so
+    /// that a sum over all spellings counts each click once.
     fn repeated_tag(owner: OwnerId, tag: &str) -> Self {
         // The comma prevents a collision with a real tag, because no tag contains a comma.
         Self::tag(owner, &format!(",{tag}"))
@@ -68,7 +69,7 @@ impl Subject {
         Self::tag(owner, &format!(",,{}", self.0))
     }
 
-    /// The subjects for which a click on a link with these tags counts.
+    /// The tag statistics to which a click on a link with these tags is added: one [`Subject`] for each tag.
     pub fn tags_of_link(owner: OwnerId, tags: &[&str]) -> Vec<Self> {
         let mut seen = HashSet::new();
         let subject = |tag: &&str| {
@@ -78,7 +79,8 @@ impl Subject {
         tags.iter().map(subject).collect()
     }
 
-    /// The subjects to add up for one spelling of a tag, or for all its spellings. No click is in two of them.
+    /// The statistics to add up for one spelling of a tag, or for all its spellings, such as `Xmas` and `xmas`. No
+    /// click counts twice.
     pub fn of_spellings(owner: OwnerId, spellings: &[String]) -> Vec<Self> {
         match spellings {
             [tag] => vec![Self::tag(owner, tag), Self::repeated_tag(owner, tag)],

@@ -28,7 +28,7 @@ pub struct History {
     /// The quarter hours of some of these days, in order. They can have fewer clicks than their day, because the time
     /// of some clicks isn't known.
     pub quarters: Vec<(Quarter, Tally)>,
-    /// How often people clicked each subject, if that was asked for. Subjects without clicks are left out.
+    /// The clicks by people on each link or group of links, if the query asked for them. Zero counts are left out.
     pub by_subject: HashMap<Subject, u64>,
     /// For a query with `by_subject`: the report's values (referrers and so on), already added up. These values are
     /// then missing from `days` and `quarters`.
@@ -36,9 +36,10 @@ pub struct History {
 }
 
 impl History {
-    /// The clicks on the first domain: these clicks minus `further`, the clicks on all other domains. Visitors and
-    /// values can't be subtracted, so they come from `first`, which is counted only while further domains exist. So the
-    /// first domain has a complete history, and a site with one domain counts nothing extra.
+    /// Derives the statistics of the first domain (`http.public_url`): these clicks minus `further`, the clicks on all
+    /// other domains. Visitors and values (referrers and so on) can't be subtracted, so they come from `first`, which
+    /// is counted only while further domains exist. So the first domain has a complete history, and a site with one
+    /// domain counts nothing extra.
     #[must_use]
     pub fn on_first_domain(self, further: &Self, first: &Self) -> Self {
         Self {

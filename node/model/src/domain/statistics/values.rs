@@ -231,7 +231,8 @@ impl Values {
         self.entries.binary_search_by(|entry| entry.borrowed().0.cmp(&(kind as u8, None))).is_ok()
     }
 
-    /// Whether these values were filtered by one campaign, whose count may be too low because values were dropped.
+    /// Whether this is filtered by one `utm_campaign` whose count may be too low, because rare campaigns were dropped
+    /// for lack of space.
     pub(crate) fn is_of_cut_campaign(&self) -> bool {
         self.entries.iter().any(|entry| entry.kind == Kind::UtmCampaign as u8 && entry.clicks == 0)
     }

@@ -7,7 +7,7 @@
 /// The number of registers, 2^11. Each has the longest run of zeros among the hashes that belong to it.
 const REGISTERS: usize = 1 << INDEX_BITS;
 const INDEX_BITS: u32 = 11;
-/// The bits of a hash that can begin with a run of zeros.
+/// The bits of a hash that remain after the register's index. `HyperLogLog` counts their leading zeros.
 const RUN_BITS: u32 = u32::BITS - INDEX_BITS;
 /// Eight registers with 5 bits each fill 5 bytes.
 const REGISTER_BITS: usize = 5;

@@ -10,7 +10,7 @@ use url::{Host, ParseError};
 
 use super::TargetUrlError;
 
-/// The ASCII characters to percent-encode. The crate always encodes non-ASCII characters too.
+/// The ASCII characters to percent-encode. `percent_encoding` always encodes non-ASCII characters too.
 const ENCODED: &AsciiSet = &CONTROLS.add(b' ');
 /// ASCII characters that can't occur in a host. (Control characters were refused before.)
 const NOT_IN_HOSTS: &str = "<>[]^|\"`{} ";

@@ -25,11 +25,11 @@ type OfLink = (i64, i64);
 /// The number of a quarter hour (none for the whole day), clicks by people, requests by programs, visitors, and values.
 type OfPeriod<Bytes> = (Option<i32>, i64, i64, Bytes, Bytes);
 
-/// The number under which the sums of a tag are stored.
+/// The ID under which a tag's precomputed daily click sums are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SumsOf(pub i64);
 
-/// The stored form of a sum.
+/// The precomputed sum of many links' clicks on one day, as it is stored.
 #[derive(Clone, Debug)]
 pub struct DaySum {
     pub day: Day,
@@ -41,7 +41,7 @@ pub struct DaySum {
     pub quarters: Option<Vec<u8>>,
 }
 
-/// The links of a report by their keys, each with the first day on which it has a row.
+/// For each link in a report, by link key: the first day on which it has stored clicks.
 #[derive(Debug)]
 pub struct FirstDays(HashMap<i64, Option<i32>, RandomState>);
 
@@ -67,7 +67,7 @@ impl FirstDays {
         Self(rows.into_iter().collect())
     }
 
-    /// The first day of any link.
+    /// The first day on which any of the links has stored clicks.
     pub fn earliest(&self) -> Option<Day> {
         self.0.values().flatten().min().copied().map(Day)
     }

@@ -21,15 +21,16 @@ pub struct HistoryQuery {
     pub last: Day,
     /// The quarter hours that are needed as well, in order.
     pub parts: Vec<QuarterRange>,
-    /// Only the values of this kind are needed.
+    /// If set, only this breakdown of the clicks is needed, such as by country.
     pub kind: Option<Kind>,
     /// Only the clicks with this `utm_campaign`. Nothing but their number and their sources is known.
     pub campaign: Option<String>,
-    /// If set, also counts each subject's clicks in this window. The `parts` with visitors or values must cover the
-    /// window's edges. As there can be many subjects, their values are then added up in [`History::values`].
+    /// If set, also counts the clicks in this window separately for each subject (link or group). The `parts` with
+    /// visitors or values must then cover the hours between local and UTC midnight at both ends. As there can be many
+    /// subjects, their values (referrers and so on) are added up in [`History::values`].
     pub by_subject: Option<Window>,
-    /// The precomputed day sums that may replace the rows of whole days within `by_subject`. The `parts` in these days
-    /// must not need values.
+    /// The precomputed daily sums that may be read instead of each link's rows, for whole days within `by_subject`. The
+    /// `parts` in these days must not need values (referrers and so on), which the sums lack for quarter hours.
     pub sums: Option<SumsOf>,
 }
 
@@ -121,9 +122,9 @@ impl HistoryQuery {
     }
 }
 
-/// The quarter hours to read, for the UTC days that don't lie within a single interval. A report assigns a day's
-/// remaining clicks to the interval with its noon, so that interval's quarter hours are only read for their visitors
-/// and values.
+/// The quarter-hour rows needed to split UTC days that cross a boundary of the report's intervals, such as local
+/// midnight. The interval that contains a day's noon gets all remaining clicks of that day, so its quarter hours are
+/// only read for their visitors and values (referrers and so on).
 fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<QuarterRange> {
     let mut parts: Vec<QuarterRange> = Vec::new();
     for day in calendar.days().filter(|day| calendar.position_of_day(*day).is_none()) {
@@ -162,7 +163,8 @@ impl HistoryBuilder<'_> {
         *self.by_subject.entry(subject).or_default() += clicks;
     }
 
-    /// Adds a row to its period, whatever its subject is. Returns the period, and the clicks that count.
+    /// Adds a row to the total of its day or quarter hour. Returns that period, and the row's clicks by people that
+    /// match the query's campaign, if it has one.
     pub(super) fn add_up(&mut self, row: HistoryRow<'_>) -> Result<(Period, u64), StoreError> {
         let (_, quarter, day, people, bots, visitors, values) = row;
         let period = match quarter.map(Quarter::new) {

@@ -20,7 +20,8 @@ pub enum Edit {
     Change(LinkChange),
     /// Renames a live link or gives it more names, and changes it.
     Name {
-        /// The pointers for the new names. Each is created unless its name already leads to the link.
+        /// One pointer (a row that leads to the link) for each new name. It is created unless the name already leads
+        /// there.
         pointers: Vec<NewLink>,
         /// The name that the link shows from now on.
         rename: Option<Rename>,
@@ -31,7 +32,7 @@ pub enum Edit {
     },
     /// Gives a restored link one of its former names back.
     RestoreName {
-        /// The pointer for the name, as for a rename.
+        /// The row that reserves the name and leads to the link.
         pointer: Box<NewLink>,
         /// The former name to add. The link's shown name stays the same.
         rename: Rename,
@@ -59,7 +60,7 @@ pub enum Edit {
     HandOver {
         /// The new owner.
         to: OwnerId,
-        /// The pointers for the link's names, which get the same owner.
+        /// The link keys of the rows that hold the link's additional names. These rows get the new owner too.
         pointers: Vec<Key>,
         /// The names of the old and the new owner, for the history.
         names: [String; 2],
@@ -86,7 +87,7 @@ pub enum EditRefusal {
     OtherOwner,
     /// The link would have more than this number of former names.
     TooManyNames(usize),
-    /// The pointer with this index wasn't created. The outcome says why.
+    /// The row for the new name with this index wasn't created. The outcome says why.
     Pointer(usize, Box<CreateOutcome>),
 }
 
@@ -134,7 +135,7 @@ pub struct LinkChange {
 }
 
 impl Edit {
-    /// The pointers that the edit creates.
+    /// The rows that the edit creates for the link's new names.
     pub fn new_pointers(&self) -> &[NewLink] {
         match self {
             Self::Name { pointers, .. } => pointers,

@@ -61,7 +61,8 @@ impl Editor {
         Self { actor: None, now, owner, expected: Expected::Any }
     }
 
-    /// Applies `edit`, and returns the link's next version and its records. A permanently deleted link has no records.
+    /// Applies `edit`, and returns the link's next version and its records (history and bin entry). A permanently
+    /// deleted link has no records.
     pub fn make(&self, edit: &Edit, before: &Link, records: Records) -> Result<(Link, Option<Records>), EditRefusal> {
         if before.owner != self.owner {
             return Err(EditRefusal::OtherOwner);

@@ -15,7 +15,7 @@ const MAX_RECENT: usize = 50_000;
 /// The values of the rows that were added so far.
 #[derive(Debug, Default)]
 pub(crate) struct Sum {
-    /// The clicks by the stored kind, length and text of each value.
+    /// The clicks for each value, such as a referrer. The map's key is the serialized value: its kind, length and text.
     recent: HashMap<Box<[u8]>, u64, RandomState>,
     /// The most frequent values that were flushed from `recent` whenever it was full.
     earlier: Values,
@@ -27,7 +27,7 @@ impl Sum {
     pub(crate) fn add(&mut self, mut bytes: &[u8]) {
         let mut entries = Vec::with_capacity(bytes.len() / 4);
         while let Some((value, clicks, rest)) = split_entry(bytes) {
-            // The sources of campaigns come last, and no sum needs them.
+            // The entries for (`utm_campaign`, `utm_source`) pairs are stored last, and no sum needs them.
             if value[0] >= CAMPAIGN_AND_SOURCE {
                 bytes = &[];
                 break;
