@@ -1,5 +1,6 @@
-//! Reads the chunks that any node has sent to the stream, appends them to the database's queue, and removes them from
-//! the stream after the commit. A chunk that costs too much for one transaction is appended in subchunks.
+//! Reads the chunks of click counts that any node has sent to the Redis stream, appends them to the database's queue,
+//! and removes them from the stream after the commit. A chunk that is too large for one transaction is appended in
+//! subchunks.
 //!
 //! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or subchunk is
 //! recognized by its number. So a node may die or forget an entry at any moment: it stays in the stream, and a node
@@ -43,7 +44,7 @@ const STALE_AFTER: Duration = Duration::from_hours(6 * 24);
 const CONSUMER_FORGOTTEN_AFTER: Duration = Duration::from_hours(24);
 const CONSUMERS_CHECKED_EVERY: Duration = Duration::from_hours(1);
 
-/// Moves the chunks in the stream to the database.
+/// Moves click counts from the Redis stream to the database.
 #[derive(Debug)]
 pub(super) struct Consumer {
     stream: ClickStream,
@@ -273,7 +274,8 @@ impl Consumer {
         Ok(!written.is_empty())
     }
 
-    /// Gives the chunk of an entry to the writer, or finishes an entry that has nothing to count.
+    /// Decodes a stream entry, and queues its clicks for the database. If it has nothing to count, adds it to
+    /// `finished`.
     async fn unpack(&mut self, entry: Entry, finished: &mut Finished) -> Result<(), WriteError> {
         match self.clock.agreed().map_or(Verdict::Leave, |now| judge(&entry, now)) {
             Verdict::Leave => return Ok(()),

@@ -39,11 +39,11 @@ const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// The time limit of a counting round. The next round starts at once, and includes all owners with waiting clicks
 /// again.
 const LONGEST_ROUND: Duration = Duration::from_secs(10);
-/// How often a round lists the queue again, so that each partition is counted up to its newest clicks.
+/// How often the queue is listed again during a counting round, so that the round includes newly arrived clicks.
 const LIST_EVERY: Duration = Duration::from_secs(1);
 /// How often the time to count the backlog is estimated between rounds, to start the next round early if necessary.
 const ESTIMATE_EVERY: Duration = Duration::from_secs(3);
-/// How long a node that stops goes on counting. The rest stays in the queue.
+/// How long a node continues to count clicks during shutdown. The remaining clicks stay in the database's queue.
 const LAST_ROUND: Duration = Duration::from_secs(2);
 const BATCHES_PER_OWNER: u32 = 100_000;
 /// The limit on one owner's queued clicks, in bytes of `Count::cost`: several million counts. The excess is dropped
@@ -235,7 +235,8 @@ impl Counter {
         Ok((batches, began + LIST_EVERY.max(10 * began.elapsed())))
     }
 
-    /// The batch size, scaled up from the usual duration of a transaction to the longest that the database allows.
+    /// The size limit of a counting transaction: the current batch size, scaled up from the usual duration of a
+    /// transaction to the longest that the database allows.
     fn largest_transaction(&self) -> usize {
         let TransactionTime { usual, longest } = self.queue.transaction_time();
         let cost = self.batch_size.size() as u128 * longest.as_micros() / usual.as_micros().max(1);

@@ -46,7 +46,7 @@ pub(super) struct Delivery {
     stream: Option<ClickStream>,
     /// Set while the database works, but this node's consumer can't keep up with the stream.
     is_stream_behind: Arc<AtomicBool>,
-    /// Holds all chunks until they are delivered, also those that go to the stream.
+    /// Buffers all chunks of clicks until they are delivered, whether to the database or to the Redis stream.
     writer: Writer<()>,
     metrics: ClickMetrics,
     stream_paused_until: Option<Instant>,
@@ -145,7 +145,7 @@ impl Delivery {
         self.is_stream_behind.load(Ordering::Relaxed) && self.writer.failed().len() == 0
     }
 
-    /// Makes the chunks for one call of Redis or one transaction.
+    /// Packs buffered click counts into chunks: enough for one call of Redis or one transaction.
     fn take_chunks(&mut self, digest: &mut Digest, to_stream: bool) {
         let is_idle = self.writer.chunks().next().is_none();
         let room = if to_stream && is_idle { CHUNKS_AT_ONCE * MAX_COST } else { self.writer.room() };

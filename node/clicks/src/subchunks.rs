@@ -38,7 +38,8 @@ pub(super) fn mark(id: ChunkId) -> ChunkId {
     ChunkId { process: u128::from_be_bytes(std::array::from_fn(|at| hash[at])), seq: 0 }
 }
 
-/// Splits a chunk. The subchunks' IDs have the `process` of the chunk's [`mark`], and sequence numbers from 1.
+/// Splits a chunk of click counts. The subchunks' IDs are derived from the chunk's ID (see [`mark`]), and have sequence
+/// numbers from 1.
 pub(super) fn subchunks(chunk: ClickChunk) -> Vec<ClickChunk> {
     let process = mark(chunk.id).process;
     (1..).zip(divide(chunk.counts)).map(|(seq, counts)| ClickChunk { id: ChunkId { process, seq }, counts }).collect()

@@ -121,7 +121,7 @@ impl<T: Send + Sync> Writer<T> {
         }
     }
 
-    /// See [`ClickQueue::split_chunk`].
+    /// Records in the database that the chunk `whole` is written as subchunks. See [`ClickQueue::split_chunk`].
     pub(super) async fn divide(&self, whole: ChunkId, mark: ChunkId) -> Result<bool, WriteError> {
         in_time(self.queue.split_chunk(whole, mark, self.clock.stamp())).await
     }

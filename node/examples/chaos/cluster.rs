@@ -1,4 +1,5 @@
-//! The allocators: three seats, each with a host, a data directory and, most of the time, a running member.
+//! The allocators: three machines (*seats*), each with a host, a data directory and, most of the time, a running
+//! process.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::pace::until;
 
 /// How many allocators there are.
 pub(crate) const SEATS: usize = 3;
-/// The host of the first allocator.
+/// The last byte of the first allocator's IP address.
 pub(crate) const FIRST_HOST: u8 = 11;
 /// The index of the allocator with a small disk, for the full-disk fault.
 pub(crate) const SMALL_DISK: usize = 2;
@@ -95,7 +96,7 @@ impl Cluster {
         words
     }
 
-    /// Starts the member of a seat.
+    /// Starts the allocator on the machine with the index `seat`.
     pub(crate) fn start(&mut self, seat: usize, bootstrap: bool) -> anyhow::Result<()> {
         let host = host(seat);
         let peer = |(at, seat): (usize, &Seat)| format!("{}={}", seat.node_id, address(&self.network, at));
@@ -116,24 +117,24 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops the member of a seat cleanly, starts it again, and waits until it has caught up.
+    /// Stops an allocator cleanly, starts it again, and waits until it has caught up.
     pub(crate) async fn restart(&mut self, seat: usize) -> anyhow::Result<()> {
         self.take(seat)?.terminate().await?;
         self.start(seat, false)?;
         self.wait_until_complete().await
     }
 
-    /// The running member of a seat.
+    /// The allocator's process on the machine with the index `seat`.
     pub(crate) fn running(&self, seat: usize) -> anyhow::Result<&Process> {
         self.seats[seat].process.as_ref().with_context(|| format!("no allocator is running on seat {seat}"))
     }
 
-    /// Takes out the running member of a seat, so that it can be ended.
+    /// Takes ownership of an allocator's process, so that the caller can end it.
     pub(crate) fn take(&mut self, seat: usize) -> anyhow::Result<Process> {
         self.seats[seat].process.take().with_context(|| format!("no allocator is running on seat {seat}"))
     }
 
-    /// Sends a signal to the member of a seat.
+    /// Sends a signal to an allocator's process.
     pub(crate) fn signal(&self, seat: usize, signal: Signal) -> anyhow::Result<()> {
         self.running(seat)?.signal(signal)
     }
@@ -143,18 +144,18 @@ impl Cluster {
         Ok(self.control.status().await?)
     }
 
-    /// The leader's seat.
+    /// The index of the machine on which the Raft leader runs.
     pub(crate) async fn leader(&self) -> anyhow::Result<usize> {
         let leader = self.status().await?.leader.context("the group has no leader")?;
         self.seats.iter().position(|seat| seat.node_id == leader).context("the leader is an unknown member")
     }
 
-    /// The seat of a follower.
+    /// The index of a machine on which a Raft follower runs.
     pub(crate) async fn follower(&self) -> anyhow::Result<usize> {
         Ok((self.leader().await? + 1) % SEATS)
     }
 
-    /// Makes the member of a seat the leader.
+    /// Makes the allocator on the machine with the index `seat` the Raft leader.
     pub(crate) async fn make_leader(&self, seat: usize) -> anyhow::Result<()> {
         let to = self.seats[seat].node_id;
         until("the chosen member is the leader", COMPLETE_WITHIN, async || {
@@ -197,13 +198,13 @@ impl Cluster {
         self.last_node_id
     }
 
-    /// The address of a seat's member.
+    /// The `host:port` of the allocator on the machine with the index `seat`.
     pub(crate) fn address(&self, seat: usize) -> String {
         address(&self.network, seat)
     }
 }
 
-/// The host of a seat.
+/// The last byte of the IP address of the allocator machine with the index `seat`.
 pub(crate) fn host(seat: usize) -> u8 {
     FIRST_HOST + u8::try_from(seat).expect("there are three seats")
 }

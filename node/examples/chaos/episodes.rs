@@ -15,9 +15,9 @@ use crate::pace::{until, wait};
 use crate::world::{Quorum, World};
 use crate::{Options, say};
 
-/// How long the holders must continue without any allocator, before the test uses up their headroom.
+/// How long the nodes must continue without any allocator, before the test uses up their reserved IDs.
 const WITHOUT_ALLOCATORS: Duration = Duration::from_secs(4);
-/// How long it may take until the headroom is used up, or until IDs can be drawn again.
+/// How long it may take until the nodes' reserved IDs are used up, or until IDs can be drawn again.
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Which faults a run injects, how often, and for how long.
@@ -28,7 +28,7 @@ struct Plan<'a> {
     times: u32,
     /// How often faults whose effect doesn't depend on timing are repeated.
     others: u32,
-    /// How long a fault lasts: longer than a leader's lease, but shorter than the holders' headroom.
+    /// How long a fault lasts: longer than a leader's lease, but too short to use up the nodes' reserved IDs.
     lasts: Duration,
 }
 
@@ -168,8 +168,8 @@ async fn rolling_restart(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<(
         .await
 }
 
-/// All allocators fail. Holders continue with their reserved IDs. Once those are used up, they refuse requests
-/// correctly, and they recover without help when the allocators are back.
+/// All allocators fail. Nodes continue with their reserved IDs. Once those are used up, they refuse requests correctly,
+/// and they recover without help when the allocators are back.
 async fn no_quorum(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<()> {
     const FAULT: &str = "all allocators down";
     if !plan.has(FAULT) {

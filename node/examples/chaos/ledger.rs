@@ -22,20 +22,20 @@ pub(crate) struct Range {
     pub(crate) end: u64,
 }
 
-/// A draw that returned no IDs.
+/// A request for IDs that failed.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
-    /// The holder that refused.
+    /// The index of the node that refused.
     pub(crate) holder: usize,
-    /// How many IDs the holder had issued before.
+    /// How many IDs the node had issued before.
     pub(crate) drawn_before: u64,
-    /// Whether the answer was a 503 with `Retry-After`, as it must be when the headroom is used up.
+    /// Whether the answer was a 503 with `Retry-After`, as it must be when the node's reserved IDs are used up.
     pub(crate) is_503_with_retry_after: bool,
     pub(crate) answer: String,
 }
 
 impl Ledger {
-    /// Records the ranges that a holder issued.
+    /// Records the ranges of IDs that a node issued.
     pub(crate) fn add(&self, namespace: &str, ranges: &[Range]) {
         let mut entries = self.0.lock();
         match entries.ranges.get_mut(namespace) {

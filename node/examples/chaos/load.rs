@@ -22,7 +22,7 @@ use crate::pace::{until, wait};
 
 /// How many nodes hold blocks and issue IDs.
 pub(crate) const HOLDERS: usize = 4;
-/// The host of the first holder.
+/// The last byte of the IP address of the first node that issues IDs.
 pub(crate) const FIRST_HOST: u8 = 21;
 /// The namespace from which the clients draw IDs.
 pub(crate) const NAMESPACE: &str = "orders";
@@ -31,13 +31,13 @@ pub(crate) const FIRST_ID: u64 = 1;
 /// One more than the namespace's last ID, as in namespaces created with the API.
 pub(crate) const LIMIT: u64 = 1 << 63;
 
-/// The size of a holder's blocks. At least half of it is reserved at any time.
+/// How many IDs a node reserves at a time. It always has at least half as many left.
 pub(crate) const BLOCK: u64 = 8_000_000;
 /// How many IDs one request draws.
 const IDS_PER_DRAW: u64 = 20_000;
-/// The most IDs that one request may draw. This uses up the headroom quickly.
+/// The most IDs that one request may draw. This uses up a node's reserved IDs quickly.
 const LARGEST_DRAW: u64 = 100_000;
-/// The pause between two draws of a client. The result is 200,000 IDs a second for each holder.
+/// The pause between two draws of a client. The result is 200,000 IDs a second for each node.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The pause between draws while the test exhausts the nodes' reserved IDs.
 const SHORT_PAUSE: Duration = Duration::from_millis(1);
@@ -48,7 +48,7 @@ pub(crate) const KEY: &str = "0123456789abcdef0123456789abcdef";
 
 type Http = Client<HttpConnector, Full<Bytes>>;
 
-/// The holders and their clients.
+/// The nodes that issue IDs, and their clients.
 #[derive(Debug)]
 pub(crate) struct Load {
     holders: Vec<Holder>,
@@ -77,7 +77,7 @@ struct DrawnRange {
 }
 
 impl Load {
-    /// Starts the holders and begins to draw.
+    /// Starts the nodes, and the clients that request IDs from them.
     pub(crate) async fn start(cluster: &Cluster, logs: &Path, ledger: &Ledger) -> anyhow::Result<Self> {
         let http = Client::builder(TokioExecutor::new()).build_http();
         let holders = (0..HOLDERS).map(|at| Holder::start(cluster, at, logs)).collect::<Result<_, _>>()?;
@@ -112,12 +112,12 @@ impl Load {
         self.draw_fast.store(draw_fast, Ordering::Relaxed);
     }
 
-    /// How many IDs each holder has issued.
+    /// How many IDs each node has issued.
     pub(crate) fn drawn(&self) -> Vec<u64> {
         self.holders.iter().map(|holder| holder.drawn.load(Ordering::Relaxed)).collect()
     }
 
-    /// How many draws had to wait, over all holders.
+    /// How many requests had to wait for a new block of IDs, over all nodes.
     pub(crate) async fn stalls(&self) -> anyhow::Result<u64> {
         let mut stalls = 0;
         for holder in &self.holders {
@@ -130,7 +130,7 @@ impl Load {
         Ok(stalls)
     }
 
-    /// Stops the clients, then the holders, which report their unused IDs.
+    /// Stops the clients, then the nodes, which report their unused IDs.
     pub(crate) async fn stop(&mut self) -> anyhow::Result<()> {
         self.drawing.shutdown().await;
         for holder in self.holders.drain(..) {
@@ -177,7 +177,7 @@ impl Holder {
     }
 }
 
-/// The client of one holder.
+/// The client that requests IDs from one node.
 struct Drawer {
     holder: usize,
     url: String,

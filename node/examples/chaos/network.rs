@@ -70,7 +70,7 @@ impl Network {
         self.address(host) + if self.separate { ".test" } else { "" }
     }
 
-    /// The beginning of a command that runs on a host and ends with this process.
+    /// A command prefix that runs a program in a host's network, and kills it when this process exits.
     pub(crate) fn command_prefix(&self, host: u8) -> Vec<String> {
         let mut words: Vec<String> = ENDS_WITH_ITS_PARENT.map(str::to_owned).into();
         if self.separate {

@@ -1,4 +1,4 @@
-//! Requests IDs from the allocators without a pause, as several holders would, and records the longest time without an
+//! Requests IDs from the allocators without a pause, as several nodes would, and records the longest time without an
 //! answer.
 
 use std::sync::Arc;
@@ -22,10 +22,10 @@ pub(crate) const LIMIT: u64 = 1 << 40;
 
 /// How many requests are in progress at any time.
 const IN_FLIGHT: u64 = 4;
-/// The pause between two requests of one holder.
+/// The pause between two requests of one simulated node.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// A running probe.
+/// Background tasks that keep requesting IDs from the allocators, to measure outages.
 #[derive(Debug)]
 pub(crate) struct Probe {
     gaps: Arc<Mutex<Gaps>>,
@@ -80,7 +80,8 @@ impl Probe {
     }
 }
 
-/// One holder: it repeats each request under the same number until it is answered, and then reports the IDs as used.
+/// Acts like one node: repeats each request for IDs under the same number until it is answered, and then reports the
+/// IDs as used.
 async fn ask(allocators: Arc<RemoteAllocator>, namespace: NamespaceName, ledger: Ledger, gaps: Arc<Mutex<Gaps>>) {
     let holder = HolderId(u128::from_be_bytes(random_128(&OsEntropy)));
     for request in 1.. {
@@ -95,7 +96,7 @@ async fn ask(allocators: Arc<RemoteAllocator>, namespace: NamespaceName, ledger:
         gaps.lock().note();
         let Grant { id, range, .. } = grant;
         ledger.add(NAMESPACE, &[Range { start: range.start(), end: range.end() }]);
-        // Only for the statistics: if the report is lost, the grant stays live in the allocators' accounts.
+        // Only for the statistics: if the report is lost, the allocators keep counting these IDs as reserved.
         let _ = allocators.submit(Command::Return { holder, grant: id, used_to: range.end() }).await;
         wait(PAUSE).await;
     }

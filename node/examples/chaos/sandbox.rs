@@ -13,7 +13,7 @@ use tokio::process::Command;
 
 use crate::{Options, say};
 
-/// The beginning of a command that must end with this process.
+/// A command prefix that makes the kernel kill a program when this process exits.
 pub(crate) const ENDS_WITH_ITS_PARENT: [&str; 4] = ["setpriv", "--pdeathsig", "KILL", "--"];
 
 const UNSHARED: [&str; 7] = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
@@ -69,7 +69,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// The beginning of a command that runs in the namespaces, or the reason why they aren't available.
+/// The command prefix that runs a program in new Linux namespaces, or the reason why they aren't available.
 async fn unshare_command() -> Result<Vec<&'static str>, String> {
     let root = UNSHARED.to_vec();
     let user = [&UNSHARED[..], &AS_ROOT_INSIDE].concat();

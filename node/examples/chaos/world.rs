@@ -59,7 +59,7 @@ struct Counts {
 }
 
 impl World {
-    /// Starts a group of three, four holders with clients, and the probe.
+    /// Starts three allocators, four nodes with clients, and the probe that measures outages.
     pub(crate) async fn new(options: &Options, dir: PathBuf) -> anyhow::Result<Self> {
         let stint = match &options.stint {
             Some(stint) => stint.canonicalize().context("the program given with --stint can't be found")?,
@@ -143,7 +143,7 @@ impl World {
             }
             return;
         }
-        // A holder requests the next block while half of the current one is left, so at least that much is always
+        // A node requests the next block while half of the current one is left, so at least that much is always
         // reserved.
         let too_early = |failure: &&Failure| {
             failure.drawn_before.saturating_sub(before.by_holder[failure.holder]) < load::BLOCK / 2
@@ -162,7 +162,7 @@ impl World {
         }
     }
 
-    /// Waits until the group is complete, the probe gets answers, and every holder issues IDs.
+    /// Waits until the group is complete, the probe gets answers, and every node issues IDs.
     pub(crate) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
         self.cluster.wait_until_complete().await?;
         let before = self.load.drawn();
@@ -186,7 +186,7 @@ impl World {
         })
     }
 
-    /// Stops the holders, checks the allocators' accounts, and stops the allocators.
+    /// Stops the nodes, checks the allocators' totals of granted IDs, and stops the allocators.
     pub(crate) async fn close(&mut self) -> anyhow::Result<()> {
         self.load.stop().await?;
         self.cluster.wait_until_complete().await?;

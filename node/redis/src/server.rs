@@ -199,7 +199,7 @@ impl RedisServer {
         slot.connection.is_none().then(|| format!("{}: {reason}", self.shared.address))
     }
 
-    /// What Redis has refused lately, each with its cure.
+    /// A warning for each reason why Redis has recently refused commands, with advice on how to fix it.
     pub fn refusals(&self) -> Vec<Warning> {
         self.shared.refusals.recent()
     }

@@ -161,7 +161,8 @@ pub(super) fn id_options(config: &Config, label: String) -> RaftIdOptions {
         min_block: config.ids.min_block,
         min_links_block: min_links_block(config),
         max_block: config.ids.max_block,
-        // The first request for a namespace of a pattern needs several commits.
+        // A namespace that matches a pattern such as `tickets.*` is created by its first request, which therefore needs
+        // several Raft commits.
         patience: ID_PATIENCE.max(config.cluster.round_trip.get() * 16),
     }
 }

@@ -159,8 +159,8 @@ impl Move<'_> {
             }
         }
         bar.finish_and_clear();
-        // Without allocators, the lane keeps the allocator of `stint dev` as its source. So allocators that are added
-        // later must skip the link keys that are already used.
+        // If the fleet has no allocators, the database still names the allocator of `stint dev` as the source of these
+        // link keys. So allocators that are added later must skip the link keys that are already used.
         let source = fleet.allocators_id().unwrap_or_else(|| copy.links.source.clone());
         fleet.database.finish(&copy.fingerprint, &LaneMark { source, mark: copy.links.mark }).await?;
         Ok(notes)

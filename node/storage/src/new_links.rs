@@ -30,7 +30,8 @@ pub(super) struct Existing {
     /// The link that is reused for each target, by [`target_hash`].
     targets: HashMap<i64, Key>,
     requests: HashMap<(OwnerId, String), EarlierRequest>,
-    /// The nonces of links that an earlier attempt may have created for the same batch.
+    /// The links that an earlier attempt at this batch may have committed, each with the random nonce by which it is
+    /// recognized.
     in_doubt: HashMap<Key, Option<i32>>,
 }
 
@@ -139,7 +140,7 @@ impl Existing {
         CreateOutcome::Created(new.link())
     }
 
-    /// Why a link or pointer can't have its name or key.
+    /// Why `new` can't be inserted, if its name or its link key is taken.
     fn conflict(&self, new: &NewLink) -> Option<CreateOutcome> {
         let (domain, codes) = (new.neighbours(), new.codes.as_deref());
         if new.alias.as_ref().is_some_and(|alias| self.holder(alias, domain).is_some())
@@ -155,7 +156,8 @@ impl Existing {
         }
     }
 
-    /// Adds a link or pointer to `inserts`, and marks its key and names as taken for the rest of the batch.
+    /// Adds a row to `inserts`: a link, or a *pointer* (an additional name of a link). Marks its link key and names as
+    /// taken for the rest of the batch.
     fn insert<'a>(&mut self, new: &'a NewLink, hash: Option<i64>, inserts: &mut Inserts<'a>) {
         inserts.links.push((new, hash));
         self.add_link(new.link());
@@ -169,14 +171,14 @@ impl Existing {
         }
     }
 
-    /// The link or pointer that holds this alias or normalized form on a domain. On a further short domain, that can
-    /// be an older link of the first domain.
+    /// The row of `links` that holds this alias, or normalized spelling of an alias, on a domain. On a further short
+    /// domain, that can be an older link of the first domain.
     fn holder(&self, name: &Alias, names: NameSet) -> Option<&Link> {
         let find = |stored: &Alias| self.answering(*self.aliases.get(stored)?, names);
         find(name).or_else(|| names.domain.and_then(|_| find(&name.on(names.domain))))
     }
 
-    /// The link or pointer with this key, if its name is valid on the domain that `names` describes.
+    /// The row of `links` with this link key, if its name is valid on the domain that `names` describes.
     fn answering(&self, key: Key, names: NameSet) -> Option<&Link> {
         self.links.get(&key).filter(|link| link.place.is_in(names))
     }
@@ -230,13 +232,13 @@ impl Existing {
     }
 }
 
-/// Whether `new` is a pointer to the link to which `holder` leads.
+/// Whether `new` is only an additional name for the link to which the existing row `holder` leads.
 fn is_same_link(holder: &Link, new: &NewLink) -> bool {
     new.naming.points_to == Some(holder.naming.points_to.unwrap_or(holder.key))
 }
 
-/// What a store must look up in the table of aliases for a new link. On a further domain, these are its names there and
-/// on the first domain.
+/// What a store must look up in the table of aliases for a new link. On a further (additional) short domain, each name
+/// is looked up both there and on the first domain.
 pub(super) fn names_to_find(new: &NewLink) -> impl Iterator<Item = Cow<'_, Alias>> {
     let domain = new.place.domain();
     let names = new
@@ -245,13 +247,14 @@ pub(super) fn names_to_find(new: &NewLink) -> impl Iterator<Item = Cow<'_, Alias
     names.flat_map(move |name| std::iter::once(Cow::Borrowed(name)).chain(domain.map(|_| name.on(domain))))
 }
 
-/// The alias, and on a further domain the generated code.
+/// The names of a new link that go into the table `aliases`: its alias and, on a further (additional) short domain, its
+/// generated code.
 fn own_names(new: &NewLink) -> impl Iterator<Item = &Alias> {
     new.alias.iter().chain(new.codes.as_deref().map(|codes| &codes.own))
 }
 
-/// The keys that a store must look up for a new link: its own key, the keys of its pointers, and the key of any
-/// generated code that equals its alias or a parent path of its alias.
+/// The link keys that a store must look up for a new link: its own key, the keys of the rows for its additional names,
+/// and the key of any generated code that equals its alias or a parent path of its alias.
 pub(super) fn keys_to_find(new: &NewLink) -> impl Iterator<Item = i64> {
     let parents = new.with_pointers().flat_map(|new| &new.parents).filter_map(|parent| match parent {
         Parent::Key(key) => Some(*key),

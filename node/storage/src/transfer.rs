@@ -70,7 +70,7 @@ const DERIVED: [&str; 5] = ["sqlite_", "link_search", "search_queue", "tag_sums"
 /// values.
 const SETTINGS: [&str; 3] = ["code_key", "domains_version", "write_probe"];
 
-/// Columns that only Postgres has. A nonce matters only while its request runs.
+/// Columns that only Postgres has. They stay empty: `nonce` only matters while the request that creates the link runs.
 const LEFT_EMPTY: [(&str, &str); 1] = [("links", "nonce")];
 
 /// The names and types of each table's columns in Postgres.

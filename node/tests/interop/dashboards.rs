@@ -214,7 +214,7 @@ async fn every_panel_has_data_and_alerts_fire_when_their_fault_occurs() {
         queries().into_iter().partition(|(_, query)| ONLY_DURING_PROBLEMS.iter().any(|part| query.contains(part)));
     assert!(of_trouble.len() >= ONLY_DURING_PROBLEMS.len(), "{of_trouble:?}");
     wait_for_data(&watched.prometheus, of_load).await;
-    // The first blocks are small, and so is the headroom until the rate is known. So alerts may fire at first.
+    // A node reserves few IDs until it has measured its rate. So alerts may fire at first.
     for alert in EXPECTED {
         wait_for_alert(&watched.prometheus, alert, false).await;
     }
@@ -247,7 +247,7 @@ async fn every_panel_has_data_and_alerts_fire_when_their_fault_occurs() {
     watched.fleet.replicas.iter().for_each(Postgres::crash);
     watched.wait_for_alerts(&["StintReplicaOut"]).await;
     loads.shutdown().await;
-    // The current number of shorteners is compared with that at each full minute.
+    // `StintShortenersFewer` compares with samples from full minutes. So wait for a sample before killing the nodes.
     let before = "max_over_time(sum(up{job=\"stint-shortener\"})[1h:1m]) > 0".to_owned();
     wait_for_data(&watched.prometheus, vec![("shorteners at a full minute".to_owned(), before)]).await;
     for node in watched.fleet.nodes.drain(..) {
@@ -270,7 +270,7 @@ async fn alerts_fire_for_faults_that_a_fleet_survives() {
         ("STINT_IDS__MAX_BLOCK", "10"),
         ("STINT_HTTP__LIMITS__FOLLOW", "10/1m"),
     ];
-    // The first node has no allocators. So without Redis, it doesn't learn of a newer timeline.
+    // The first node has no allocators. So without Redis, it doesn't learn of a Postgres failover from the other node.
     let (mut no_allocators, redis) = (Cluster::of(0), fleet.redis.url());
     no_allocators.environment.clone_from(&fleet.allocators.environment);
     let alone = [("DATABASE_URL", &*through_line), ("REDIS_URL", &redis), ("STINT_IDS__FALLBACK", "postgres")];

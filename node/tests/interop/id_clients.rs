@@ -165,7 +165,8 @@ async fn clients_get_distinct_scrambled_ids_and_leave_most_of_a_small_namespace(
     assert_eq!(ids.len(), 40_000);
     assert!(ids.iter().all(|id| (100_000..1_000_000).contains(id)));
 
-    // Without their limit, the five clients would have reserved 555,500 IDs.
+    // 400,000 IDs must be left. If the five clients didn't limit their prefetching, they would have reserved 555,500 of
+    // the 900,000.
     for _ in 0..4 {
         let request = json!({ "namespace": "tickets", "count": 100_000 });
         assert_eq!(node.client().post("/api/v1/ids", &request).await.status, 200);

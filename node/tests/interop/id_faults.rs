@@ -85,7 +85,8 @@ impl Run {
                     let (began, answer) = (Instant::now(), client.ask("next 400").await);
                     for id in answer.split(' ') {
                         let id: u64 = id.parse().unwrap_or_else(|_| panic!("{language}: {answer}"));
-                        // Equal Snowflake IDs need the same millisecond, so the worker ID shows a fault much sooner.
+                        // Check that the ID is in this cluster's half. For Snowflake IDs, check the worker ID: an
+                        // actual duplicate would also need the same millisecond, and so be rare.
                         assert_eq!(
                             if *namespace == "users" { id % 2 } else { (id >> 12) % 1024 / 512 },
                             region,

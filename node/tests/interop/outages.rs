@@ -22,7 +22,8 @@ const ALL: Uses = ["pass", "pass", "pass"];
 const NO_WRITES: Uses = ["warn", "fail", "pass"];
 const ONLY_READS: Uses = ["warn", "fail", "fail"];
 
-/// The fault, what works, the first finding, and words of the diagnosis.
+/// For each fault: whether redirects, new links and IDs work, the first problem that `stint doctor` must find, and a
+/// text that its diagnosis must contain.
 const OUTAGES: [(Fault, Uses, &str, &str); 15] = [
     (Fault::None, ALL, "", "Even if one allocator and one replica failed"),
     (Fault::RedisDown, ALL, "redis-down", "Everything works, but Redis"),

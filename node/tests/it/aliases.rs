@@ -8,8 +8,8 @@ use crate::support::{TestNode, in_parallel};
 async fn every_kind_of_alias_works_as_given() {
     let node = TestNode::start().await;
     let sixty_four = "x".repeat(64);
-    // A short key, an alias that could be generated, two that are stored in the table, and some that look like
-    // Snowflake IDs.
+    // A very short alias, one that looks like a generated code, two that need the table `aliases`, and some that look
+    // like Snowflake IDs.
     for alias in
         ["a", "summer1", "my-link_2026", &sixty_four, "-", "0000000000", "00000000001", "zzzzzzzzzzz", "AzL8n0Y58m7"]
     {

@@ -105,7 +105,8 @@ async fn an_owner_can_have_names_that_look_alike_and_all_stay_protected() {
     node.visitor().try_create(&named("bum", URL)).await.problem(409, "alias-taken");
 }
 
-/// Checks that exactly those of `names` work that the link `first` lists, and returns its number of former names.
+/// Checks that each of `names` redirects if and only if the API lists it for the link `first`. Returns how many former
+/// names the link has.
 async fn check_listed(client: &Client, first: &str, names: &[String]) -> usize {
     let link = client.get(&format!("/api/v1/links/{first}")).await.json();
     let former = link["former_codes"].as_array().cloned().unwrap_or_default();
@@ -300,7 +301,7 @@ async fn only_the_owner_who_deleted_a_link_gets_it_back() {
             assert_eq!((back.status.as_u16(), &back.json()["title"]), (201, &Value::Null));
             assert!(is_listed().await);
             assert_eq!(owner.head(&format!("/{alias}")).await.header("location"), OTHER);
-            // An owner can't escape an admin by deleting first.
+            // After an admin's delete, the owner can't reuse the alias, even if the owner had deleted the link first.
             if alias == "short" {
                 owner.delete(&path).await;
             }

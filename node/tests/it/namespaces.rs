@@ -125,7 +125,8 @@ async fn a_namespace_shows_its_next_id_and_what_is_left() {
     let shown = node.client().get("/api/v1/namespaces/shown").await.json();
     let number = |field: &str| shown[field].as_u64().unwrap();
     assert!(number("floor") > last && number("floor") % 10 == 3, "the floor is an ID, not a counter: {shown}");
-    // A restart skips an ID for each millisecond since the last entry.
+    // The next free ID (`floor`) may be higher, because a restart skips an ID for each millisecond since the last Raft
+    // log entry.
     assert!(number("floor") >= 103 + 10 * number("granted"), "{shown}");
     assert_eq!(number("left") + number("granted"), 5000);
     assert_eq!((number("used"), number("live")), (500, 0), "{shown}");

@@ -134,7 +134,7 @@ async fn while_a_dependency_is_down_the_log_has_the_first_failure_and_a_count() 
     for answer in answers {
         answer.problem(503, "unavailable");
     }
-    // The log lines with errors: each stands for one request, or for a number of further ones.
+    // Each logged error stands for one failed request, or for as many suppressed errors as its field `more` says.
     let errors = || -> Vec<Option<u64>> {
         let log = cluster.log("serve-1");
         let lines = log.lines().filter(|line| line.contains("ERROR"));

@@ -21,7 +21,7 @@ async fn creates(browser: &mut Browser) -> bool {
     browser.submit("/", &[("url", "https://example.com/")]).await.header("location").starts_with("/ui/links?made=")
 }
 
-/// An invitation survives being opened and mistakes, and then works exactly once.
+/// Opening an invitation, or submitting its form with a mistake, doesn't use it up. It can be accepted exactly once.
 async fn join_once(client: &Client, key: &str) {
     let mut operator = Browser::in_new_team(client, key, "shop").await;
     let shown =

@@ -24,7 +24,8 @@ async fn everywhere(client: &Client, name: &str) -> Vec<String> {
 async fn older_names_keep_their_links_on_a_new_domain_and_newer_ones_answer_only_on_their_own() {
     let node = TestNode::start().await;
     let admin = node.client();
-    // The first of each pair is a valid code, and the second is stored as an alias.
+    // Each pair covers both ways to store an alias: `old` decodes to a link key, and `old-name` needs the table
+    // `aliases`.
     let (old, between, new) = (["old", "old-name"], ["mid", "mid-name"], ["new", "new-name"]);
     for name in old {
         admin.create(&link(None, Some(name), "old")).await;

@@ -93,7 +93,7 @@ async fn the_paths_below_a_name_never_fall_to_a_shorter_name_of_another_owner() 
     a.get(start).await.problem(410, "link-deleted");
     assert_eq!(a.location("team/chat").await, "https://b.example/chat");
 
-    // An owner's own shorter name gets the paths that the longer one doesn't pass on.
+    // `team/plain` doesn't forward longer paths, so `team/plain/x` goes to the same owner's link `team`.
     b.create(&json!({ "url": SITES[1], "alias": "team/plain" })).await;
     b.create(&forwarding(1, Some("team/passed-on"))).await;
     assert_eq!(b.location("team/plain/x").await, "https://b.example/plain/x");
@@ -216,7 +216,7 @@ impl History {
     }
 }
 
-/// Begins histories on this node, and takes their first steps.
+/// Starts a random sequence of link operations for each seed, and runs its first steps on this node.
 async fn begin(seeds: Range<u64>, admin: &Client) -> Vec<History> {
     let owners = owners(admin).await;
     in_parallel(4, seeds, async |seed| History::begin(seed, &owners).await.run(&owners).await).await

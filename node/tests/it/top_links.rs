@@ -12,7 +12,7 @@ async fn click(client: &Client, path: &str, times: usize) {
     }
 }
 
-/// A group as `value=clicks …`.
+/// Formats one breakdown of the statistics, such as by country, as `value=clicks …`.
 fn group(stats: &Value, name: &str) -> String {
     let rows = stats["groups"][name].as_array().into_iter().flatten();
     rows.map(|row| format!("{}={}", row["value"].as_str().unwrap_or("others"), row["people"]))

@@ -22,19 +22,19 @@ const SHOWN: usize = 60;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
-    /// A raw client is about to send a request for the first time.
+    /// A raw client, which calls the allocators directly, is about to send a request for the first time.
     Asked { holder: HolderId, request: u64, namespace: NamespaceName },
     /// A raw client received an answer, for the first time or again.
     Answered { holder: HolderId, request: u64, reply: Reply },
-    /// A raw client's report on a grant was accepted.
+    /// The allocators accepted a raw client's report of how many IDs of a block it left unused.
     Returned { grant: GrantId, unused: u64 },
-    /// A holder is about to request IDs of the compact namespace.
+    /// A node is about to request IDs of the compact namespace, whose IDs must rise across nodes.
     WantsCompact { process: u64 },
-    /// A holder issued IDs.
+    /// A node issued IDs.
     Drew { process: u64, namespace: NamespaceName, range: IdRange },
-    /// A holder issued Snowflake IDs. `lease` is the lease of the last one.
+    /// A node issued Snowflake IDs. `lease` is the lease of the last one.
     Made { process: u64, lease: Option<(WorkerId, LeaseId)>, ids: Vec<u64> },
-    /// A worker ID was leased to a process of a holder or to a raw client, or the lease was renewed.
+    /// A worker ID was leased to a node's process or to a raw client, or the lease was renewed.
     Leased { process: Option<u64>, lease: WorkerLease },
     /// A client on this host received what it requested.
     Served { host: String, what: &'static str },
@@ -46,7 +46,7 @@ pub(crate) enum Event {
     Found(Observation),
     /// All allocators continue from an old backup, and all clients were restarted.
     Restored,
-    /// An action of the nemesis or the operator, or a member that stopped with an error; only for the trace.
+    /// An action of the fault injector or the operator, or a member that stopped with an error; only for the trace.
     Note(#[expect(dead_code, reason = "it is read in the trace")] String),
 }
 

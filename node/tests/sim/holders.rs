@@ -34,11 +34,11 @@ use crate::network::SimDialer;
 use crate::plan::Plan;
 use crate::random::{Random, SeededEntropy};
 
-/// The labels under which the history records that a holder was served.
+/// The labels under which the event history records that a node got ordinary IDs or Snowflake IDs.
 pub(crate) const IDS: &str = "ids";
 pub(crate) const SNOWFLAKES: &str = "snowflakes";
 
-/// A machine that runs a holder.
+/// A machine that runs a holder: the part of a node that gets and issues IDs.
 pub(crate) struct HolderHost {
     pub(crate) name: String,
     pub(crate) clock: Arc<SimClock>,
@@ -185,7 +185,8 @@ impl HolderHost {
     async fn issue(&self, process: u64, ids: &RaftIds, namespace: &NamespaceName, count: u64) -> bool {
         let Ok(runs) = ids.issue(namespace, count).await else { return false };
         for run in runs {
-            // The plain namespaces have a stride of 1, so their IDs and granted counters are the same.
+            // These IDs can be compared directly with granted blocks, because the plain namespaces use every number (a
+            // stride of 1).
             let range = IdRange::new(run.first(), run.end()).expect("no run is empty");
             self.history.record(&Event::Drew { process, namespace: namespace.clone(), range });
         }

@@ -1,4 +1,5 @@
-//! What every run has besides its plain namespaces: a periodic one, a scrambled one, a compact one, and a pattern.
+//! The special namespaces of every run: periodic (date and counter), scrambled (random-looking IDs), compact (IDs that
+//! stay small), and the pattern `tenant.*`, whose namespaces are created at their first use.
 
 use std::ops::Range;
 
@@ -12,19 +13,19 @@ use crate::random::Random;
 pub(crate) const PERIODIC: &str = "periodic";
 pub(crate) const SCRAMBLED: &str = "scrambled";
 pub(crate) const COMPACT: &str = "compact";
-/// The prefix of the pattern.
+/// Namespaces with this prefix are created at their first use.
 pub(crate) const TENANTS: &str = "tenant.";
-/// The kinds of namespaces from which a holder draws, round-robin.
+/// The kinds of namespaces from which a node draws IDs, round-robin.
 pub(crate) const ALL: [&str; 4] = [PERIODIC, COMPACT, SCRAMBLED, TENANTS];
 
 /// The ranges of periodic IDs for the two days of a run.
 pub(crate) const DAYS: [Range<u64>; 2] =
     [20_251_231_000_001..20_251_232_000_000, 20_260_101_000_001..20_260_102_000_000];
-/// Fifteen digits leave room for the skips of all restores.
+/// The range of the scrambled (random-looking) IDs. Fifteen digits leave room for the IDs that all restores skip.
 pub(crate) const SCRAMBLED_IDS: Range<u64> = 100_000_000_000_000..1_000_000_000_000_000;
 pub(crate) const TENANT_IDS: Range<u64> = 1_000..1 << 50;
 
-/// The most namespaces of the pattern.
+/// The maximum number of namespaces named `tenant.*`.
 const MAX_TENANTS: u32 = 8;
 
 pub(crate) fn name(text: &str) -> NamespaceName {
@@ -53,7 +54,7 @@ pub(crate) fn create(random: &mut Random) -> [Command; 4] {
     ]
 }
 
-/// A namespace of this kind. The pattern's namespaces come into use one by one, so that backups lack some.
+/// A namespace of this kind. The namespaces `tenant.*` come into use one by one, so that backups lack some.
 pub(crate) fn pick(kind: &str, random: &mut Random) -> NamespaceName {
     if kind != TENANTS {
         return name(kind);

@@ -53,7 +53,8 @@ impl Operator {
         self.ready.load(Ordering::Relaxed)
     }
 
-    /// Lets the operator resume paused namespaces. No restore may follow, or a delayed floor could be too low.
+    /// Lets the operator resume the namespaces that a restore has paused. No restore may follow, or a delayed command
+    /// could resume a namespace below IDs that were issued since.
     pub(crate) fn allow_resuming(&self) {
         self.may_resume.store(true, Ordering::Relaxed);
     }
@@ -107,7 +108,8 @@ impl Operator {
         }
     }
 
-    /// Resumes the periodic or the compact namespace with a new floor whenever it is paused; never returns.
+    /// Whenever a restore has paused the periodic or the compact namespace, resumes it above its issued IDs; never
+    /// returns.
     async fn resume(&self, allocator: &dyn Allocator) {
         for namespace in [kinds::PERIODIC, kinds::COMPACT].map(kinds::name).into_iter().cycle() {
             sleep(Duration::from_millis(125)).await;

@@ -20,7 +20,7 @@ pub(crate) struct Plan {
     pub(crate) holders: Vec<String>,
     pub(crate) raw_clients: Vec<String>,
     pub(crate) namespaces: Vec<(NamespaceName, NamespaceSpec)>,
-    /// The longest delay of a message, except for held connections.
+    /// The longest delay of a message, unless a fault stalls its connection.
     pub(crate) latency: Duration,
     pub(crate) snapshot_every: u64,
     pub(crate) entries_kept: u64,
@@ -28,8 +28,8 @@ pub(crate) struct Plan {
     pub(crate) chaos: Duration,
     /// Whether clocks may jump by an hour. If so, Snowflake IDs need not be available in time.
     pub(crate) wild_clocks: bool,
-    /// How many worker IDs are free in a crowded world: only slightly more than there are clients, so that the same
-    /// ones are reused all the time.
+    /// If this run makes Snowflake worker IDs scarce, how many are free: only slightly more than there are clients, so
+    /// that the same ones are reused all the time.
     pub(crate) workers_left: Option<u16>,
     /// Whether every crash is a power cut that hits all allocators at once. Their disks are slow then, so anything that
     /// was acknowledged too early is lost on all of them.
@@ -87,7 +87,8 @@ impl Plan {
             wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),
             sickness: None,
         };
-        // After a restore, a worker ID's next time window begins immediately on the allocators' clocks.
+        // No restores together with large clock jumps: after a restore, a worker ID's next lease begins at once by the
+        // allocators' clocks, so these must be about right.
         plan.restores &= !plan.wild_clocks;
         plan.losses &= !plan.restores;
         plan
@@ -118,8 +119,8 @@ impl Plan {
         self.workers_left.is_some()
     }
 
-    /// How soon every client must receive answers after all faults have ended. In a crowded world, a worker ID's next
-    /// time window begins where the last one ends. That can be as far in the future as the allocators allow.
+    /// How soon every client must receive answers after all faults have ended. If Snowflake worker IDs are scarce, a
+    /// worker ID's next lease begins where the last one ends. That can be as far in the future as the allocators allow.
     pub(crate) fn served_within(&self) -> Duration {
         let wait = if self.is_crowded() { MAX_WORKER_WAIT } else { Duration::ZERO };
         progress_after_healing::WITHIN + wait

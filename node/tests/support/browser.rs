@@ -68,7 +68,7 @@ impl Browser {
         answer
     }
 
-    /// Submits a form, and opens the page to which it leads, with the note for that page.
+    /// Submits a form and follows the redirect, with the cookie that carries the flash message.
     pub(crate) async fn submit_and_follow(&mut self, path: &str, fields: &[(&str, &str)]) -> Response {
         let answer = self.submit(path, fields).await;
         assert_eq!(answer.status, 303, "{answer:?}");

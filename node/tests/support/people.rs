@@ -22,7 +22,7 @@ pub(crate) fn token(page: &Response) -> String {
 }
 
 impl Browser {
-    /// A browser with this admin key that works for a new team.
+    /// Signs in with this admin key, creates a team, and returns the browser, which now acts for that team.
     pub(crate) async fn in_new_team(client: &Client, key: &str, name: &str) -> Self {
         let mut browser = Self::signed_in(client, key).await;
         let created = browser.submit("/ui/teams", &[("name", name)]).await;

@@ -1,4 +1,5 @@
-//! Decides which batches of a round share a transaction, and when the next round begins.
+//! Plans a counting round, one pass over the queued clicks: which batches share a transaction, and when the next round
+//! begins.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -18,7 +19,7 @@ const LONGEST_DELAY: Duration = Duration::from_secs(25);
 /// CPU time.
 const SLOWDOWN: u64 = 3;
 
-/// How much a round has counted, and how long that took.
+/// The throughput of one pass over the queued clicks: the amount of work, and how long it took.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Speed {
     cost: u64,
@@ -47,8 +48,8 @@ pub(super) fn pause_after(batches: &[Batch]) -> Duration {
     Duration::from_millis(cost_of(batches) * 1000 / COST_PER_SECOND).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
 }
 
-/// Groups batches by owner, and sorts them by partition. The partition that has waited longest comes first, because a
-/// round may be cut short.
+/// Groups batches by owner, and sorts them by partition (a fixed subset of the owner's links). The partition that has
+/// waited longest comes first, because a counting round may be cut short.
 fn by_owner(mut batches: Vec<Batch>) -> BTreeMap<Option<OwnerId>, VecDeque<Batch>> {
     batches.sort_unstable_by_key(|batch| batch.id);
     let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.partition), batch.id)).collect();

@@ -15,8 +15,8 @@ use super::*;
 const PARTITIONS: i32 = 16;
 const BATCH_EVERY: Duration = Duration::from_millis(500);
 
-/// The queue of one busy owner. As with real visitors, four times the clicks have only twice the links, and so take
-/// twice as long to count.
+/// A simulated click queue of one busy owner. The time to count grows with the square root of the clicks: as with real
+/// visitors, four times as many clicks hit only twice as many links.
 #[derive(Debug)]
 struct SimulatedQueue {
     time_of_one_batch: Duration,

@@ -50,7 +50,7 @@ pub(super) async fn run(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<()
     Ok(())
 }
 
-/// The directory whose files switch on the faults of a seat.
+/// The directory whose files switch on the faults of one allocator's machine.
 fn faults_of(world: &World, seat: usize) -> PathBuf {
     world.dir.join(format!("faults-{seat}"))
 }
@@ -83,7 +83,7 @@ async fn silent_name_server(world: &mut World) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits until a fault has had its effect, and then for a grant.
+/// Waits until a fault has had its effect, and then until the allocators grant IDs again.
 async fn wait_for_later_grant(world: &World) -> anyhow::Result<()> {
     wait(Duration::from_secs(2)).await;
     let since = Instant::now();

@@ -262,7 +262,8 @@ fn read_key(name: &[u8], scope: &TrustScope, bytes: &[u8]) -> Option<Key> {
 }
 
 impl Stamp {
-    /// Whether the value was read on the database timeline that `scope` trusts. Only then may it be cached.
+    /// Whether the value was read on the Postgres timeline in `scope`, so with no failover in between. Only then may it
+    /// be cached.
     const fn fits(self, scope: &TrustScope) -> bool {
         self.as_of.timeline == scope.covered.timeline
     }

@@ -1,7 +1,7 @@
 //! A throwaway copy of the data directory, which is started as `stint dev` would start the directory itself.
 //!
 //! A start migrates the schema, applies both logs, and skips the IDs that a rollback or a restore may have forgotten.
-//! So the floors of the copy are above everything that was issued, and the directory stays as it was.
+//! So the copy's namespaces continue above every ID that was issued, and the directory stays as it was.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -30,7 +30,7 @@ pub(super) struct WorkingCopy {
     dir: TempDir,
     /// The fingerprint of the code key.
     pub(super) fingerprint: String,
-    /// The identity of the allocator, and its floor of link keys.
+    /// The identity of the allocator, and the lowest link key that it hasn't granted yet.
     pub(super) links: LaneMark,
     /// All namespaces, including the encryption keys of scrambled namespaces.
     pub(super) namespaces: Vec<NamespaceReport>,

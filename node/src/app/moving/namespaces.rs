@@ -1,7 +1,8 @@
-//! Creates the namespaces of the source in the fleet's allocators, with their ordinary commands.
+//! Creates the namespaces of `stint dev` (the source) in the fleet's allocators, with their ordinary commands.
 //!
-//! **Invariant: a namespace grants nothing below the source's floor**, not even to a node that runs during the move or
-//! after it was killed. It is created with a quota of 0, and gets its real one only after its floor was raised.
+//! **Invariant: a namespace grants nothing below the source's floor** (its first ID that no node has received), not
+//! even to a node that runs during the move or after it was killed. It is created with a quota of 0, and gets its real
+//! one only after its floor was raised.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,8 +14,8 @@ use stint_model::ports::coordination::{Allocator, NamespaceReport, NamespaceStat
 
 use super::submit;
 
-/// The largest total of granted IDs that a move carries over by taking as many IDs from the fleet. The allocators need
-/// a second for every [`MAX_IDS_AT_ONCE`].
+/// The most IDs that a move requests and discards, to carry over how much of a namespace's quota is used. The
+/// allocators need a second for every [`MAX_IDS_AT_ONCE`].
 const MOST_COUNTED: u64 = 20 * MAX_IDS_AT_ONCE;
 
 /// How often to poll an allocator that may lag behind the leader, before giving up.
@@ -51,8 +52,8 @@ pub(super) async fn check_version(allocators: &dyn Allocator, has_compact: bool)
     }
 }
 
-/// Whether the allocators can be told that a namespace never existed there. Otherwise, a group that was once restored
-/// would pause namespaces with few IDs.
+/// Whether the allocators can be told that a namespace never existed there. Otherwise, allocators that were once
+/// restored from a backup would skip IDs in each new namespace, and pause those that are too small for that.
 pub(super) async fn can_create_as_new(allocators: &dyn Allocator) -> bool {
     let links = Creation::Counter { name: NamespaceName::links(), spec: links_spec(), ordered: false };
     matches!(allocators.submit(links.request(true)).await, Ok(Reply::Namespace { .. }))
@@ -129,8 +130,8 @@ async fn check_shape(source: &NamespaceReport, allocators: &dyn Allocator) -> an
     Ok(())
 }
 
-/// Raises each namespace's floor to its floor in the source. Returns the status of all namespaces, from a member that
-/// has caught up with the new floors.
+/// Raises each namespace's floor (where its next block of IDs begins) to the value that it had in `stint dev`. Returns
+/// the status of all namespaces, from a member that has caught up with the new floors.
 async fn raise_floors(
     source: &[NamespaceReport],
     allocators: &dyn Allocator,
@@ -152,8 +153,8 @@ async fn raise_floors(
     bail!("an allocator lags behind the others: see `stint cluster status`")
 }
 
-/// Counts the source's grants against the quota, and sets the quota. Returns the settings, and how many granted IDs
-/// weren't counted.
+/// Counts the IDs that `stint dev` has granted against the namespace's quota, and sets the quota. Returns the settings,
+/// and how many granted IDs weren't counted.
 ///
 /// The only way to count IDs is to take as many, which leaves a gap. If that would cost the namespace IDs that it could
 /// still issue, or take long, or if it is paused, compact or periodic, its quota is lowered instead.

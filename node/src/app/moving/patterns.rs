@@ -1,8 +1,8 @@
-//! Creates the patterns of the source in the fleet's allocators.
+//! Creates the namespace patterns (such as `tickets.*`) of `stint dev`, the source, in the fleet's allocators.
 //!
-//! **Invariant: a pattern creates no namespace that the source has, and none below the source's floor.** So patterns
-//! move after all namespaces. Each is created with `max_namespaces` 0, and gets its real limit only after its floor is
-//! raised and, if necessary, it is paused.
+//! **Invariant: a pattern creates no namespace that the source has, and none below the source's floor** (the lowest ID
+//! that is safe to issue). So patterns move after all namespaces. Each is created with `max_namespaces` 0, and gets its
+//! real limit only after its floor is raised and, if necessary, it is paused.
 
 use anyhow::{bail, ensure};
 use stint_idgen::allocator::{Command, Creation, PatternAction, PatternStatus, Reply};

@@ -78,7 +78,7 @@ pub(super) async fn start_shortener(
     let settings = LinkSettings::read(config, ports.address)?;
     let code_key = configured_code_key(config)?;
     // The code key's fingerprint identifies the deployment. It isn't secret. It stays the same when the database is
-    // replaced, so the old and the new database share one timeline register.
+    // replaced, so nodes keep the highest Postgres timeline of the old and the new database in the same place.
     let deployment = code_key.fingerprint();
     let (label, background, has_allocators) = (label(&ports), Tasks::default(), !config.cluster.allocators.is_empty());
     let (redis, hints) = open_redis(config, &background).await?;
@@ -196,7 +196,8 @@ async fn open_redis(config: &Config, background: &Tasks) -> anyhow::Result<(Opti
     Ok((Some(server), hints))
 }
 
-/// Where the nodes share the highest timeline: in the allocators, or in Redis if there are none.
+/// Where the nodes share the highest Postgres timeline, by which they recognize an old primary: in the allocators, or
+/// in Redis if there are none.
 pub(super) fn timeline_register(
     config: &Config,
     allocator: &Arc<dyn Allocator>,
@@ -267,7 +268,8 @@ async fn start_keys(
     Ok(keys)
 }
 
-/// Reports a headroom of zero for links until the source starts and reports its own. An alert uses this metric.
+/// Sets the headroom metric (how long the reserved link keys will last) to zero, until their source starts and reports
+/// it. An alert uses this metric.
 fn report_no_headroom(source: IdSourceKind, registry: &Registry) {
     let source = match source {
         IdSourceKind::Raft => "raft",

@@ -28,7 +28,7 @@ pub(crate) struct Additions {
 /// The changes to `click_totals`, `click_days` and `click_quarters`.
 #[derive(Debug, Default)]
 pub(crate) struct ByTable {
-    /// Each subject's number of clicks, without bots.
+    /// The number of clicks on each link or group of links, without bots.
     pub(crate) totals: BTreeMap<Subject, u64>,
     pub(crate) days: Tallies,
     pub(crate) quarters: Tallies,
@@ -89,8 +89,8 @@ impl Additions {
         }
     }
 
-    /// Records a count to subtract from its groups. Unlike in `add`, a quarter hour doesn't also change its day,
-    /// because a reset queues separate counts for days.
+    /// Records a link's clicks to subtract from its groups, such as its tags and owner. Unlike in `add`, a quarter hour
+    /// doesn't also change its day, because a reset queues separate counts for days.
     fn remove(&mut self, Count { period, tally, groups, .. }: &Count) {
         for group in groups.subjects() {
             match period {

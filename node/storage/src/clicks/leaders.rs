@@ -8,11 +8,12 @@ use stint_model::domain::statistics::subject::Subject;
 
 use super::rows::TallyRow;
 
-/// A row of `click_leaders`: the subject, the day, and the encoded list of its most-clicked links.
+/// A row of `click_leaders`: the group of links (one owner's, or all), the day, and the encoded list of its
+/// most-clicked links.
 pub(crate) type LeadersRow = (i64, i32, Vec<u8>);
 
-/// Candidates for the lists of most-clicked links. Maps (subject, day) to the links that were just clicked, each with
-/// its total for that day.
+/// Candidates for the lists of most-clicked links. Maps (group of links, day) to the links that were just clicked, each
+/// with its total for that day.
 #[derive(Debug, Default)]
 pub(crate) struct Contenders(BTreeMap<(i64, i32), Vec<(i64, u64)>>);
 

@@ -13,7 +13,8 @@ use super::rows::stored;
 
 /// An owner's links are divided into 2^4 partitions. More partitions allow shorter transactions, but take more rows.
 const PARTITION_BITS: u32 = 4;
-/// The cost (see `Count::cost`) at which a batch is full. It then has about 230 subjects at most.
+/// The size, in bytes of `Count::cost`, at which a batch of queued clicks is full. It then has the counts of about 230
+/// links at most.
 const FULL_BATCH: usize = 32 << 10;
 /// The first byte of a batch's counts says whether they are added to the statistics, or subtracted after a reset.
 const ADDITION: u8 = 1;
@@ -39,7 +40,7 @@ pub(crate) const NOTE_RESET: &str = "
     INSERT INTO click_resets (key, last_batch) SELECT $1, id FROM click_queue WHERE id = (SELECT max(id) FROM click_queue)
     ON CONFLICT (key) DO UPDATE SET last_batch = excluded.last_batch";
 pub(crate) const RESETS: &str = "SELECT key, last_batch FROM click_resets";
-/// Deletes the resets whose batches have all left the queue.
+/// Forgets each reset of a link's statistics once all clicks from before the reset have left the queue.
 pub(crate) const FORGET_RESETS: &str =
     "DELETE FROM click_resets WHERE coalesce(last_batch < (SELECT min(id) FROM click_queue), true)";
 
@@ -93,8 +94,8 @@ fn fill_batch(owner: Option<OwnerId>, partition: i32, waiting: &mut impl Iterato
     }
 }
 
-/// A batch that subtracts each count from its groups. Its partition is -1, so that [`DROP_EXCESS`] never deletes it
-/// from an overfull queue.
+/// A batch that subtracts a link's clicks from its groups, such as its tags. Its partition is -1, so that
+/// [`DROP_EXCESS`] never deletes it from an overfull queue.
 pub(super) fn subtraction(owner: OwnerId, counts: &[Count]) -> NewBatch {
     let cost: usize = counts.iter().map(|count| count.cost() * count.groups.others.len()).sum();
     NewBatch {
@@ -106,7 +107,8 @@ pub(super) fn subtraction(owner: OwnerId, counts: &[Count]) -> NewBatch {
     }
 }
 
-/// The partition of a link. Fibonacci hashing also spreads keys with a fixed stride, such as 16, 32, 48.
+/// Hashes a link into one of the 16 partitions of its owner's queued clicks. Fibonacci hashing also spreads keys with a
+/// fixed stride, such as 16, 32, 48.
 fn partition_of(subject: Subject) -> i32 {
     let hash = subject.number().cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (hash.to_be_bytes()[0] >> (u8::BITS - PARTITION_BITS)).into()

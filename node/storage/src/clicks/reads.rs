@@ -1,4 +1,5 @@
-//! Reads the clicks of many subjects. Rows are added up as they arrive, so their number costs no memory.
+//! Reads the clicks of many *subjects*: links, or groups of links such as tags. Rows are added up as they arrive, so
+//! their number costs no memory.
 
 use std::collections::HashMap;
 
@@ -21,10 +22,10 @@ pub(crate) trait ClickStatements: Send {
     /// Reads the rows of `query.subjects`.
     async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()>;
 
-    /// The clicks of each subject in `window`. Subjects are given by their numbers.
+    /// The clicks in `window` on each subject (a link or a group of links). Subjects are given by their numbers.
     async fn within(&mut self, subjects: &[i64], window: Window) -> sqlx::Result<Vec<(i64, i64)>>;
 
-    /// Each subject, with the first day on which it has a row.
+    /// Each subject (a link or a group of links), with the first day for which it has statistics.
     async fn first_days(&mut self, subjects: &[i64]) -> sqlx::Result<Vec<(i64, Option<i32>)>>;
 
     /// The day's stamp: a version that changes whenever a link's clicks of that day change.
@@ -45,7 +46,7 @@ pub(crate) async fn history(db: &mut dyn ClickStatements, query: &HistoryQuery) 
     Ok(history.finish())
 }
 
-/// How often people clicked each subject.
+/// How often people clicked each subject (a link or a group of links).
 pub(crate) async fn clicks_of_each(
     db: &mut dyn ClickStatements,
     subjects: &[Subject],

@@ -1,6 +1,7 @@
-//! Turns the deleted rows of a link into batches that subtract its clicks from the sums of its groups.
+//! Resets a link's statistics: turns its deleted rows into batches that subtract its clicks from the sums of its
+//! groups, such as its tags and owner.
 //!
-//! From its first hand-over on, a link's clicks are also counted for each owner ([`Subject::while_owned_by`]). So each
+//! Once a link has changed owner, its clicks are also counted for each owner ([`Subject::while_owned_by`]). So each
 //! later owner loses what was counted for it, and the first owner loses the rest.
 
 use std::collections::BTreeSet;
@@ -45,7 +46,7 @@ impl<'a> Owners<'a> {
         }
     }
 
-    /// The subjects whose rows the reset deletes.
+    /// Which statistics a reset deletes: the link's own, and its separate counts for each owner that it has had.
     pub(crate) fn subjects(&self) -> Vec<Subject> {
         let link = Subject::link(self.reset.link);
         self.later.iter().chain([&self.first]).map(|owner| link.while_owned_by(*owner)).chain([link]).collect()

@@ -11,7 +11,7 @@ use stint_model::ports::link_store::StoreError;
 /// How many rows are read, merged and written at a time. That keeps a node's thread busy for a few milliseconds.
 pub(crate) const ROWS_AT_ONCE: usize = 1000;
 
-/// The clicks on each subject in each period, which is the number of a day or a quarter hour.
+/// The clicks on each link or group of links in each period, which is the number of a day or a quarter hour.
 pub(crate) type Tallies = BTreeMap<(Subject, i32), Tally>;
 
 /// The key and period of a row, and what is added to it.
@@ -74,7 +74,7 @@ pub(crate) fn remainder(rows: &[TallyRow], removed: &Tallies) -> Tallies {
     rows.iter().filter_map(rest).collect()
 }
 
-/// The subjects as values of the column `key`.
+/// The numbers that identify these links or groups of links in the column `key` of the statistics.
 pub(crate) fn numbers(subjects: &[Subject]) -> Vec<i64> {
     subjects.iter().map(|subject| subject.number()).collect()
 }

@@ -1,4 +1,5 @@
-//! Fences: the database remembers its code key, and the source and mark of each lane.
+//! Safeguards against repeated codes: the database remembers its code key and, for each lane (range of link keys), who
+//! issues its keys and how far it is used.
 
 use stint_idgen::Lane;
 use stint_model::ports::link_store::LaneMark;

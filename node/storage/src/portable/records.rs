@@ -150,8 +150,8 @@ impl<'a> EditWrites<'a> {
         }
         if let Edit::HandOver { to, pointers, .. } = self.edit {
             let (to, created_at) = (number(to.0), number(self.before.created_at.get()));
-            // Pointers change owner without a new version. Their owner is never read from a cache: it only matters when
-            // the store checks a new name for conflicts.
+            // The rows for the link's additional names (`pointers`) change owner without a new version. Their owner is
+            // never read from a cache: it only matters when the store checks a new name for conflicts.
             for row in std::iter::once(&self.before.key).chain(pointers) {
                 all.push(("UPDATE links SET owner_id = $2 WHERE key = $1", vec![number(row.get()), to]));
             }

@@ -1,5 +1,5 @@
-//! Changes and deletes links. One transaction writes the new version, everything that belongs to it, the pointers for
-//! new names, the history, and an entry in `changes`.
+//! Changes and deletes links. One transaction writes the new version, everything that belongs to it, the rows that
+//! reserve new names, the history, and an entry in `changes`.
 
 use sqlx::{PgConnection, Postgres};
 use stint_idgen::Key;

@@ -1,4 +1,4 @@
-//! The change record, which every node reads twice a second.
+//! The change record: a table of recently changed links. Every node reads it twice a second, to invalidate its caches.
 
 use async_trait::async_trait;
 use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};

@@ -38,8 +38,8 @@ pub(super) const SESSION_SETTINGS: [(&str, &str); 6] = [
     ("jit", "off"),
 ];
 
-/// Commits wait for the disk even if the server is configured otherwise: acknowledged writes must not be lost, and if a
-/// mark was lost, the same IDs would be issued twice.
+/// Commits wait for the disk even if the server is configured otherwise: acknowledged writes must not be lost, and if
+/// the database forgot which link keys are used, the same keys would be issued twice.
 const DURABLE_COMMITS: &str =
     "SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 

@@ -1,5 +1,5 @@
-//! The database's record of its code key and of how far each lane is used, and blocks of IDs that depend on this
-//! record.
+//! The database's record of its code key and of how far each *lane* (one source's range of link keys) is used: its
+//! high-water *mark*. Also blocks of IDs that depend on this record.
 //!
 //! A promotion may lose the last commits, and marks with them. So all marks jump ahead before a primary on a new
 //! timeline is used ([`super::servers`]). A lane that is first used after a promotion may have had a mark that was
@@ -14,19 +14,20 @@ use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 use super::PgStore;
 use super::servers::JUMP;
 
-/// Creates a lane's row unless it exists, and returns its source and mark. `$1` is the lane, `$2` the source and `$3`
-/// the timeline. After a promotion, lanes 1 and 2 (Redis and Postgres) start at the mark `$4`: only they rely on their
-/// marks to avoid repeating keys.
+/// Creates the row of a lane (one source's range of link keys) unless it exists, and returns its source and high-water
+/// mark. `$1` is the lane, `$2` the source and `$3` the timeline. After a promotion, lanes 1 and 2 (Redis and Postgres)
+/// start at the mark `$4`: only they rely on their marks to avoid repeating keys.
 const CLAIM: &str = "
     INSERT INTO lanes (lane, source, mark, timeline)
     VALUES ($1, $2, CASE WHEN $1 IN (1, 2) AND $3 > 1 THEN $4 ELSE 0 END, $3)
     ON CONFLICT (lane) DO UPDATE SET source = lanes.source RETURNING source, mark";
 
-/// Records the block from `$3` to `$4` in the mark of lane `$1` with the source `$2`, unless the block starts below the
-/// mark.
+/// Records that the source `$2` uses the link keys from `$3` to `$4`, by raising the high-water mark of its key range
+/// (lane `$1`). Changes nothing if the block starts below the mark.
 const FENCE: &str = "UPDATE lanes SET mark = $4 WHERE lane = $1 AND source = $2 AND mark <= $3";
 
-/// Reserves `$3` IDs by raising the mark of lane `$1` with the source `$2`. Returns the end of the block.
+/// Reserves `$3` link keys for the source `$2`, by raising the high-water mark of its key range (lane `$1`). Returns
+/// the end of the block.
 const TAKE: &str = "UPDATE lanes SET mark = mark + $3 WHERE lane = $1 AND source = $2 RETURNING mark";
 
 #[async_trait]

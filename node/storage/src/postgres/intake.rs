@@ -177,8 +177,8 @@ impl Intake {
         copy.finish().await.map(drop).map_err(TransferError::Target)
     }
 
-    /// Completes the move, so that nodes with this code key can use the database. `links` has the source and mark for
-    /// the allocators' lane of link keys.
+    /// Completes the move, so that nodes with this code key can use the database. `links` says which allocators issue
+    /// link keys, and how far these keys are used.
     pub async fn finish(&mut self, fingerprint: &str, links: &LaneMark) -> Result<(), TransferError> {
         self.begin_step().await?;
         for (table, column, sequence) in self.sequences().await? {

@@ -92,7 +92,7 @@ pub struct Servers {
 #[derive(Debug)]
 pub struct Primary {
     pub(super) pool: PgPool,
-    /// The primary's timeline, including the offset that nodes add to the number from Postgres.
+    /// The primary's Postgres timeline, plus the offset that keeps it rising after a restore or upgrade.
     pub(super) timeline: u32,
     watched: Pool,
 }

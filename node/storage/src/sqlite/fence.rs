@@ -1,4 +1,4 @@
-//! The database's record of its code key and of how far each lane is used.
+//! The database's record of its code key and of how far each lane (one source's range of link keys) is used.
 
 use async_trait::async_trait;
 use stint_idgen::Lane;

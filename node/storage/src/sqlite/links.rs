@@ -117,7 +117,8 @@ impl LinkStore for SqliteStore {
     }
 }
 
-/// Edits a link. If the edit is refused, some of its pointers may have been written.
+/// Edits a link. If the edit is refused, some rows for its new names may already be written, so the caller must roll
+/// back.
 async fn edit_link(
     transaction: &mut Transaction<'_, Sqlite>,
     by: &Editor,

@@ -49,7 +49,7 @@ fn expected(clicks: &[Click], rows: usize, name: impl Fn(usize) -> Option<String
     let mut counts = BTreeMap::<String, [u32; 2]>::new();
     for (at, link) in clicks {
         let age = (date(2026, 11, 25) - at.in_tz(ZONE).unwrap().date()).get_days();
-        // It is 9:20 in Berlin, so the comparison ends a week ago at 9:15.
+        // The report is made at 9:20 in Berlin, so the previous week counts only until 9:15 on its last day.
         let is_later_that_day = age == 7 && at.in_tz(ZONE).unwrap().hour() > 9;
         if let (Some(name), 0..14, false) = (name(*link), age, is_later_that_day) {
             counts.entry(name).or_default()[usize::from(age >= 7)] += 1;

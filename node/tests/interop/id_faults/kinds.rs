@@ -1,4 +1,5 @@
-//! Clients of the Redis protocol for a periodic and a scrambled namespace, and for the namespaces of a pattern.
+//! Clients of the Redis protocol for periodic IDs (date and counter), scrambled IDs (random-looking), and namespaces
+//! that are created at their first use (`tenant.*`).
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,9 +18,9 @@ pub(super) const KINDS: [&str; 6] = ["periodic", "periodic", "scrambled", "scram
 
 /// Scrambled IDs have no ranges, so each possible one gets a bit: 12.5 MB for eight digits.
 const SCRAMBLED: Range<u64> = 10_000_000..100_000_000;
-/// A periodic number is the day times this, plus the counter.
+/// An ID of the namespace `periodic` is the date times this factor, plus a daily counter.
 const PER_DAY: u64 = 1_000_000_000;
-/// The most namespaces of the pattern. They are created one by one during the faults.
+/// The maximum number of namespaces named `tenant.*`. They are created one by one during the faults.
 const TENANTS: u64 = 500;
 /// The increment, or for scrambled IDs the number of commands in a pipeline.
 const AT_ONCE: usize = 200;

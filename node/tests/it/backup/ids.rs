@@ -108,10 +108,11 @@ async fn a_namespace_that_is_younger_than_the_backup_continues_above_its_ids_whe
             assert!(*end <= ids.start, "`{name}` had reached {end}, and continues with {ids:?}");
             *end = ids.end;
         }
-        // A namespace without room for the skipped IDs is usable if it is known to be new.
+        // After a restore, new namespaces skip many IDs. This one is too small for that, but works with
+        // `never_existed`.
         create(&client, &json!({ "name": "small", "start": 100, "max": 999_999, "never_existed": true })).await;
         assert_eq!(draw(&client, "small", 5).await, 100..105);
-        // The script may run after any number of restarts.
+        // The namespaces may be created again after any number of restarts, not only right after the restore.
         dev = dev.restore("backup", &[]).await.restart("true", &[]).await;
     }
 }
@@ -120,7 +121,8 @@ async fn a_namespace_that_is_younger_than_the_backup_continues_above_its_ids_whe
 async fn with_repair_ids_a_newer_backup_continues_above_the_restore_of_an_older_one() {
     let dev = Dev::start().await;
     create(&dev.program.client(), &json!({ "name": "events", "ordered": true })).await;
-    // Each restore of the newest data skips ahead, so the last one is far above what the newer backup knows.
+    // Each copy of the data directory counts as a restore, and skips IDs. So the IDs end up far above those in the
+    // backup `newer`.
     let mut dev = dev.back_up("older").await.back_up("newer").await.restore("older", &[]).await;
     for _ in 0..3 {
         dev = dev.restart("mv data moved && cp -a moved data && rm -rf moved", &[]).await;

@@ -1,5 +1,5 @@
-//! No owner and no chunk stops the counting of clicks. A trigger in Postgres stands for a database that is too slow for
-//! large transactions.
+//! Neither a busy owner nor a huge or failing chunk of click counts stops the counting of clicks. A trigger in Postgres
+//! stands for a database that is too slow for large transactions.
 
 use serde_json::json;
 
@@ -90,7 +90,7 @@ async fn clicks_on_links_with_many_tags_are_counted_with_and_without_redis_and_i
 async fn a_huge_chunk_counts_once_in_subchunks_and_one_that_always_fails_holds_up_no_other() {
     let refused = format!("IF EXISTS (SELECT FROM added WHERE key = {FIRST_KEY}) THEN RAISE 'refused'; END IF;");
     let fleet = servers(&format!("{TOO_LARGE} {refused}")).await;
-    // Chunk 3 was counted whole, by a node that died before it removed the entry.
+    // Simulates a node that counted chunk 3 without splitting it, and died before it removed the chunk from Redis.
     let number = "INSERT INTO click_chunks VALUES ('00000000-0000-0000-0000-000000000007', 0, 8, 8, 99999999999999)";
     fleet.primary.execute_on("stint", number);
     add_chunk(&fleet, 1, 0..1);

@@ -44,7 +44,8 @@ async fn a_newer_snapshot_is_refused_and_left_as_it_was() {
     create_orders(&shortener.client()).await;
     cluster.take(2).kill().await;
     let (data, file) = (cluster.data(2), cluster.data(2).join("raft/raft.redb"));
-    // A record of this version that contains the state of a newer one, and a record of a newer version.
+    // Two snapshots from a newer release: in the first, only the state inside has a newer format. In the second, the
+    // envelope has one too.
     let members = (Vec::<Vec<u64>>::new(), std::collections::BTreeMap::<u64, (String, String)>::new());
     let record = (Some((1_u64, 1_u64)), None::<(u64, u64)>, members, vec![99_u8]);
     for (version, hint) in

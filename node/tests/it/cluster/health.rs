@@ -78,7 +78,7 @@ async fn a_namespace_at_its_quota_does_not_take_a_node_out_of_service() {
         .await;
     let ready = admin.get("/readyz").await;
     assert_eq!(ready.status, 200, "its namespaces are at their quotas, so it needs no allocator: {ready:?}");
-    // Namespaces whose IDs the allocators could refill are counted.
+    // But a node isn't ready if it runs out of IDs in a namespace that the allocators could refill.
     let one = json!({ "namespace": "orders", "count": 1 });
     eventually("the reserved IDs are used up", || async {
         both.client().post("/api/v1/ids", &one).await.status == 503
@@ -148,6 +148,7 @@ async fn health_checks_put_no_load_on_the_allocators() {
     let (visitor, before, began) = (node.client().with_key(None), cpu().await, Instant::now());
     in_parallel(16, 0..CHECKS, |_| visitor.get("/health")).await;
     let (cost, lasted) = (cpu().await - before, began.elapsed());
-    // Heartbeats continue. Creating 2,000 full statuses would take many seconds.
+    // The limit allows for the CPU time of Raft's heartbeats. If each check asked the allocators for their full status,
+    // 2,000 checks would take many seconds.
     assert!(cost < 1.0 + 0.2 * lasted.as_secs_f64(), "{CHECKS} checks in {lasted:?} cost the allocators {cost} s");
 }

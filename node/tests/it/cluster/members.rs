@@ -103,7 +103,7 @@ async fn a_removal_that_would_leave_no_majority_is_refused_with_the_command_that
     let leader = cluster.wait_for_leader().await;
     let (dead, living) = (1 + leader % 3, 1 + (leader + 1) % 3);
     cluster.take(dead).kill().await;
-    // The leader itself would transfer its leadership first.
+    // Try the leader too, because its removal is different: it would begin with a transfer of leadership.
     for node_id in [living, leader] {
         let began = Instant::now();
         let line = refused(&cluster, &["remove", &node_id.to_string()]).await;

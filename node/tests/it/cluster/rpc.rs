@@ -79,8 +79,8 @@ fn sealed(version: u8, record: &impl Serialize) -> Vec<u8> {
 
 type LogId = (u64, u64);
 
-/// Encodes a snapshot for another member: a vote, and a record with its own version, which contains a state with a
-/// third version.
+/// Encodes the RPC message that sends a Raft snapshot, with a vote. The message, the snapshot (`version`) and the
+/// `state` inside it each have their own format version.
 fn snapshot(version: u8, state: &[u8]) -> Vec<u8> {
     let members = (Vec::<Vec<u64>>::new(), BTreeMap::<u64, (String, String)>::new());
     let record = sealed(version, &(Some((1_000_u64, 1_000_u64)), None::<LogId>, members, state));

@@ -95,7 +95,7 @@ async fn a_stall_of_all_disks_is_reported_and_ends_no_member() {
 
 #[tokio::test]
 async fn a_slow_commit_of_a_compact_namespace_is_not_sent_again() {
-    // With one member, no failover can leave a further gap.
+    // Only one allocator, because a change of leader could also leave a gap in the IDs.
     let mut cluster = Cluster::of(1);
     let dir = cluster.dir.path().join("faults-1");
     fs::create_dir(&dir).unwrap();

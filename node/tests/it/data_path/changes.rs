@@ -270,7 +270,8 @@ async fn without_the_primary_an_unknown_code_gets_503_instead_of_404() {
     let unknown = create(&other.client(), "https://example.com/unknown").await;
     let failed = client.get(&format!("/{unknown}")).await;
     failed.problem(503, "unavailable");
-    // A prefetch is refused without a lookup, which would not count against the limit for guesses.
+    // A browser's prefetch is refused before the link is looked up. Otherwise, prefetches could probe for codes without
+    // counting against the rate limit for guesses.
     client.get_with(&format!("/{unknown}"), &[("sec-purpose", "prefetch")]).await.problem(403, "prefetch-refused");
     assert_eq!(followed(&client, &cached).await, "https://example.com/cached");
     let refused = client.post("/api/v1/links", &json!({ "url": "https://example.com/new" })).await;

@@ -54,7 +54,7 @@ async fn the_documented_setup_for_supabase_hides_the_tables_from_its_data_api() 
         assert!(is_denied(&server, role, "stint.api_keys"), "{role}");
     }
 
-    // Nodes search without the schema of the extensions.
+    // Searching must work without access to the schema in which the Postgres extensions are installed.
     server.execute("REVOKE USAGE ON SCHEMA extensions FROM stint");
     let (node, cluster) = serve(&url, &[]).await;
     let code = create(&node.client(), "https://example.com/needle").await;

@@ -220,7 +220,7 @@ async fn an_idle_node_sends_little_more_than_pings_and_still_notices_entries_and
         *calls -= before.get(name).unwrap_or(&0);
         *calls > 0 && !["info", "ping"].contains(&name.as_str())
     });
-    // The timeline is read every ten seconds, which may fall into this time.
+    // Allow a few commands: every ten seconds, the node reads the highest Postgres timeline from Redis.
     let others: u64 = sent.values().sum();
     assert!(others <= 4 && !sent.keys().any(|name| name.starts_with('x')), "{sent:?}");
     assert!(time >= Duration::from_secs(5), "four pings in {time:?}");

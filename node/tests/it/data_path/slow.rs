@@ -13,7 +13,7 @@ use crate::support::{Client, TcpProxy, eventually, in_parallel};
 /// The additional time of each statement.
 const SLOW: Duration = Duration::from_millis(200);
 
-/// The problem of a request that doesn't fit into the queue.
+/// The error type (problem+json) for a request that doesn't fit into the queue.
 const OVERLOADED: &str = "/docs/problems/overloaded";
 
 /// The result of a create.

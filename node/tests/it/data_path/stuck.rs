@@ -43,7 +43,7 @@ async fn a_link_that_no_standby_has_is_not_confirmed() {
         });
         assert_eq!(count(primary, "FROM links"), 2, "Postgres has committed the link locally");
         assert_eq!(created.status, 503, "{interrupt}: {}", created.text());
-        // Now nothing shows that the standby is down.
+        // End the waiting commits, by which the node could tell that the standby is down.
         primary.execute(&format!("SELECT pg_terminate_backend(pid) {WAITING}"));
         ready(&node).await;
         assert_eq!(client.try_create(&body).await.status, 503, "{interrupt}");
@@ -98,6 +98,6 @@ async fn a_node_replaces_connections_that_have_gone_silent() {
         eventually("the primary is read", || async { followed(&client, "aaaaaaa").await.starts_with("404") }).await;
         println!("recovered after {:?} ({which})", since.elapsed());
     };
-    // In the second case, the checks of the server still succeed.
+    // In the first case, all connections go silent. In the second, the health checks still get answers.
     tokio::join!(test("true"), test("query NOT LIKE '%pg_is_in_recovery%'"));
 }

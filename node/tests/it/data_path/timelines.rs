@@ -1,4 +1,5 @@
-//! Timelines that don't simply rise: upgrades, host names that move, and two promotions to the same number.
+//! Cases in which the Postgres timeline doesn't simply rise with each new primary: upgrades, host names that move, and
+//! two promotions to the same number.
 
 use serde_json::json;
 use tokio::time::Instant;
@@ -8,7 +9,7 @@ use crate::support::fleet::{
 };
 use crate::support::{Postgres, Program, TcpProxy, commands, eventually, shell};
 
-/// The timeline of an adopted server.
+/// The timeline number that nodes give a server that replaces the database (`--adopt-database`).
 const ADOPTED: u32 = 100_001;
 
 async fn fleet(source: &'static str, replicas: usize) -> Fleet {
@@ -169,7 +170,7 @@ async fn a_second_promotion_to_the_same_timeline_counts_as_a_new_one() {
         assert_eq!(changed.status, 200, "{}", changed.text());
         eventually("the other node sees it", || async { followed(&nodes[1].client(), code).await == url }).await;
     };
-    // The position in the change record rises beyond that of the second replica.
+    // Make many edits, so that the nodes' position in the table `changes` gets ahead of what the second replica has.
     for n in 0..40 {
         nodes[0].client().patch(&format!("/api/v1/links/{lost}"), &json!({ "title": n.to_string() })).await;
     }

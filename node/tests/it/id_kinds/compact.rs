@@ -1,4 +1,5 @@
-//! Compact namespaces and patterns, and resuming each tenant above its own highest ID.
+//! Compact namespaces, whose IDs stay small, and patterns that create one for each tenant. After a restore, each tenant
+//! is resumed above its own highest ID.
 
 use std::fs;
 

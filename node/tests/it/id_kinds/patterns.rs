@@ -83,7 +83,7 @@ async fn patterns_neither_overlap_nor_take_more_room_than_there_is() {
     }
     admin.patch(TICKETS, &json!({ "max_namespaces": 5 })).await.problem(404, "pattern-not-found");
     admin.post(PATTERNS, &json!({ "pattern": "events.*" })).await.problem(409, "too-many-namespaces");
-    // `links` and `orders` use up the namespace slots that the pattern hasn't reserved.
+    // The number of namespaces is limited, and the pattern has reserved all but two. `links` and `orders` take those.
     create(&admin, NAMESPACES, &json!({ "name": "orders" })).await;
     admin.post(NAMESPACES, &json!({ "name": "users" })).await.problem(409, "too-many-namespaces");
     assert_eq!(next(&admin, "shop.tickets.acme").await, 1);

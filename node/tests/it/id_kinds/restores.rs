@@ -79,7 +79,7 @@ async fn namespaces_that_began_after_the_backup_inherit_the_skip_or_the_pause_of
     }
 }
 
-/// The texts in an export that are as long as a key.
+/// The values in an export that are long enough to be a namespace's encryption key.
 fn keys_in(value: &Value) -> Vec<String> {
     match value {
         Value::String(text) if text.len() >= 32 => vec![text.clone()],

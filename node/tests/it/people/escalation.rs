@@ -46,7 +46,7 @@ pub(super) async fn reset_only_what_is_governed(client: &Client, key: &str) {
     assert_eq!(stranger.accept(&by_operator, "", PASSWORD).await.status, 303);
 }
 
-/// An invitation ends with the right of its inviter, and with the removal of the invited person.
+/// An invitation stops working when its sender loses the right to make it, or when the invited person is removed.
 pub(super) async fn end_invitations_with_their_right(client: &Client, key: &str) {
     let mut operator = Browser::in_new_team(client, key, "third").await;
     let (mut admin, visitor) = (operator.add("inviter@example.com", "operator").await, operator.another());

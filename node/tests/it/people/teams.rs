@@ -20,7 +20,7 @@ pub(super) async fn rename_and_remove(client: &Client, key: &str) {
     says(&renamed, 200, "is now called “new”");
     says(&operator.submit(&page, &[("do", "rename"), ("name", "other"), ("seen", "old")]).await, 409, "Not saved");
 
-    // The sessions began under a name that another team has now.
+    // A new team takes the old name. Existing sessions must stay with the renamed team.
     Browser::in_new_team(client, key, "old").await;
     for browser in [&mut admin, &mut inside] {
         says(&browser.open("/ui/people").await, 200, "People of <bdi>new</bdi>");

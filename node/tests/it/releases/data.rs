@@ -1,4 +1,5 @@
-//! What a release stored opens whole: with the same data, today's program gives the answers that the release gave.
+//! The data of earlier releases stays fully readable: with the same data, today's program gives the answers that the
+//! release gave.
 //!
 //! `record.py` has written the data and the answers. Today's answers may have more fields.
 
@@ -162,7 +163,7 @@ async fn the_export_of_each_release_is_imported_whole() {
 
 #[tokio::test]
 async fn the_allocators_export_of_each_release_is_imported_whole() {
-    // An import makes sure that nothing answers at the old addresses.
+    // The import checks that the old allocators are down, so no other test may listen on their addresses meanwhile.
     let _lock = recorded_addresses();
     let with_export: Vec<_> = releases().filter(|release| release.join("allocators.export.gz").exists()).collect();
     assert!(!with_export.is_empty());

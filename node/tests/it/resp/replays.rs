@@ -71,7 +71,7 @@ async fn springs_redis_atomic_long_starts_and_increments_with_lettuce_and_jedis(
         ("CLIENT SETINFO lib-name Lettuce", "+OK"),
         ("CLIENT SETINFO lib-ver 7.8.0", "+OK"),
         ("CLIENT MAINT_NOTIFICATIONS on moving-endpoint-type internal-ip", IGNORED),
-        // The constructor, `incrementAndGet` and `addAndGet`.
+        // What Spring's `RedisAtomicLong` sends for its constructor, `incrementAndGet` and `addAndGet`.
         ("SET orders 0 NX", "_"),
         ("INCRBY orders 1", ":1"),
         ("INCRBY orders 10", ":11"),

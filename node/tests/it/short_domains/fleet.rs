@@ -40,7 +40,7 @@ async fn names_that_are_given_during_a_registration_keep_their_links_on_every_no
     other.create(&link(Some(GO), Some("at-once"), "go")).await;
     assert_eq!(visit(&one, GO, "at-once").await, "go");
     assert!(["first", "404"].iter().all(|wanted| given.iter().any(|(_, seen)| seen == wanted)), "{given:?}");
-    // Only the names around the moment of the registration can be in doubt.
+    // Check only the aliases that were created around the domain's registration, because only they can race with it.
     let turn = given.iter().position(|(_, seen)| seen != "first").unwrap();
     for (name, seen) in given.iter().skip(turn.saturating_sub(20)).take(40) {
         let answer = one.try_create(&link(Some(GO), Some(name), "go")).await;
@@ -88,7 +88,7 @@ async fn a_node_that_is_cut_off_redirects_what_it_knows_and_never_guesses() {
 async fn no_domain_is_registered_beside_an_older_node_and_none_starts_afterwards() {
     let fleet = Fleet::small(1).await;
     let (admin, settings) = (fleet.client(0), json!({}));
-    // What a node of the previous release does, under its own name and under one that its operator has chosen.
+    // Imitate the Postgres connection of an older node, with the default `application_name` and with a custom one.
     for (name, statement) in
         [("stint", "SELECT 1"), ("chosen", "SELECT value FROM settings WHERE name = 'domains_version'")]
     {

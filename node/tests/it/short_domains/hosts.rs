@@ -1,4 +1,5 @@
-//! Hosts that inherit no names, the other hosts of a domain, their preview, and the fallback to an old shortener.
+//! Options of short domains: not serving the first domain's older links, additional hosts such as `www.`, the preview
+//! of a registration, and the fallback to an old shortener.
 
 use serde_json::{Value, json};
 
@@ -105,7 +106,8 @@ async fn check_hosts(admin: &Client, visitor: &Client) {
             }
         }
     }
-    // If this path had led to the domain's link, it would change its owner now.
+    // This is why `served.example/team/wiki` had to answer 404: the older link `team` can start to forward paths, and
+    // would then take this URL from another owner.
     let path = format!("/api/v1/links/{}", team_link["code"].as_str().unwrap());
     team.patch(&path, &json!({ "forward_path": true })).await;
     assert_eq!(visit(admin, "served.example", "team/wiki").await, "first/wiki");

@@ -8,13 +8,13 @@ use super::{NAMES, api_path, next_below, other_case, owners, two_nodes};
 use crate::support::short_domains::register;
 use crate::support::{Client, Response, TestNode, in_parallel};
 
-/// The first domain, and the hosts that become further ones.
+/// The node's own host, and two hosts that the test registers as further short domains.
 const HOSTS: [&str; 3] = ["127.0.0.1", "one.example", "two.example"];
 const URLS: [&str; 4] = ["", "/x", "/X", "/x/y/z"];
 const TEAMS: [&str; 2] = ["a", "b"];
-/// The target of each request is this and a number, so a redirect shows which link has answered.
+/// Each link's target is this URL plus a unique number, so a redirect shows which link has answered.
 const SITE: &str = "https://example.com/";
-/// How many steps a history takes before, between and after the registrations.
+/// How many random operations a test case runs before, between and after the registrations of the two domains.
 const STEPS: usize = 6;
 
 struct Clients {
@@ -37,7 +37,7 @@ struct History {
     answers: BTreeMap<String, Answer>,
     /// The owner to which each URL has led since the last hand-over.
     published: BTreeMap<String, usize>,
-    /// The link of each URL that is a name.
+    /// The link of each URL that matches a code or alias exactly, without a forwarded path.
     named: BTreeMap<String, String>,
     hand_overs: usize,
     log: Vec<String>,
@@ -54,7 +54,7 @@ impl History {
         [other_case(&root), root]
     }
 
-    /// Continues while the first `domains` of the hosts are domains.
+    /// Runs more random operations. `domains` says how many of the `HOSTS` are short domains by now.
     async fn run(mut self, clients: &Clients, domains: usize, is_same_node: bool) -> Self {
         self.log.push(format!("there are {domains} domains"));
         let before = self.visit_all(&clients.admin).await;

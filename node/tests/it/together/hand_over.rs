@@ -100,7 +100,7 @@ async fn a_link_on_a_further_domain_is_handed_over_like_any_other() {
         admin.put(&path(name, "/owner?domain=go.example"), &json!({ "owner": team })).await
     };
 
-    // An older name of the first domain answers on this one too. A newer one doesn't.
+    // An alias of the first domain also works on `go.example`, but only if it is older than that domain.
     teams[0].create(&on_domain("older/page")).await;
     hand_over_there("older/page", "b").await.problem(409, "hand-over-refused");
     hand_over(&admin, "older", "b").await.problem(409, "hand-over-refused");

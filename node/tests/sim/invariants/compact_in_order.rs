@@ -1,5 +1,5 @@
-//! A request to the compact namespace gets higher IDs than all that were issued before it began. The namespace skips
-//! no more IDs than were issued, which is what an operator skips after a restore.
+//! A request to the compact namespace, whose IDs stay small, gets higher IDs than all that were issued before it began.
+//! The namespace skips no more IDs than were issued, which is what an operator skips after a restore.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The floors of the namespaces and the allocators' clock only rise along the log. This holds for every member, over
-//! restarts, snapshots and changes of the leader.
+//! Each namespace's floor (where its next block of IDs begins) and the allocators' clock only rise along the Raft log.
+//! This holds for every member, over restarts, snapshots and changes of the leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::history::{Event, Observation};
 
 #[derive(Default)]
 pub(crate) struct FloorMonotonic {
-    /// The floors, by log index.
+    /// For each namespace and Raft log index, where the next block of IDs begins.
     floors: BTreeMap<NamespaceName, BTreeMap<u64, u64>>,
     clocks: BTreeMap<u64, u64>,
 }

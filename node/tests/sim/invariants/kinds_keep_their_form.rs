@@ -1,5 +1,6 @@
-//! A periodic number is a day of the run followed by a counter, a scrambled ID has its number of digits, and the
-//! namespaces of a pattern have its range. That none of their IDs is issued twice is checked by `ranges_disjoint`.
+//! IDs have the form that their namespace promises: a date of the run and a counter (periodic), a fixed number of
+//! digits (scrambled), or the range that is configured for `tenant.*`. That none of their IDs is issued twice is
+//! checked by `ranges_disjoint`.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::clock::BEGIN_UNIX_MS;
 use crate::history::{History, Observation};
 
-/// More than the steps and the drift of a clock that is nearly right.
+/// How far the allocators' time may be ahead: more than the small jumps and the drift that the simulation gives clocks.
 const TOLERANCE: Duration = Duration::from_secs(5);
 
 pub(crate) fn check(history: &History, now: Duration, member: &Observation) {

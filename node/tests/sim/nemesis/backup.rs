@@ -25,7 +25,8 @@ impl Nemesis {
         found
     }
 
-    /// Starts one member from a copy, as long as a majority has whole data.
+    /// Restores one allocator from the backup, as long as a majority keeps its current data. The first call only takes
+    /// the backup.
     pub(super) fn back_up_or_restore_one(&mut self, world: &World, sim: &mut Sim<'_>) {
         let Some(backup) = self.copy_of_backup(world) else { return };
         let members: Vec<_> = world.allocators.iter().zip(backup).filter(|(_, setup)| setup.is_some()).collect();
@@ -38,7 +39,8 @@ impl Nemesis {
         }
     }
 
-    /// Gives a follower an older disk that looks like the original. Only a leader that stays can notice this.
+    /// Gives a follower an older disk that looks like the original. Only the current leader can notice this, because it
+    /// knows what the follower had acknowledged.
     pub(crate) fn roll_back_a_follower(&mut self, world: &World, sim: &mut Sim<'_>) -> Option<Platter> {
         let backup = self.copy_of_backup(world).filter(|_| world.plan.losses)?;
         if world.allocators.iter().filter_map(|host| host.setup()).any(|setup| setup.platter.is_copy()) {

@@ -55,7 +55,8 @@ impl Names {
         self.of(b'a', alias.as_str().as_bytes())
     }
 
-    /// The Redis key of this process's bookmark in a section: the counter by which the node detects data loss.
+    /// The Redis key of this process's *bookmark*: a counter by which it detects data loss. Each section (hash tag) of
+    /// the cache has one.
     pub(super) fn bookmark(&self, layout: Layout, section: usize) -> Vec<u8> {
         self.key(layout, section, self.of(b'b', &self.process))
     }

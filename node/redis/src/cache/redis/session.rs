@@ -17,8 +17,8 @@ use crate::server::{Connection, KeySpace, within};
 /// The TTL of a floor, the marker that keeps old versions of a link out of Redis. It is much longer than a write may be
 /// queued, or a replica may lag.
 const FLOOR_KEPT: Duration = Duration::from_mins(10);
-/// The TTL of a bookmark, renewed with each recorded change. If it expires while its node runs, the node begins a new
-/// session.
+/// The TTL of a node's *bookmark*, its counter in Redis that reveals data loss. Each recorded change renews it. If it
+/// expires, the node assumes data loss and begins a new session.
 const BOOKMARK_KEPT: Duration = Duration::from_hours(24);
 /// How many changes one call of the script records. It blocks Redis for well under a millisecond.
 const CHANGES_PER_CALL: usize = 200;
@@ -26,7 +26,7 @@ const CHANGES_PER_CALL: usize = 200;
 /// The numbers that this node has written to its bookmarks: counters in Redis that reveal data loss by going backwards.
 #[derive(Debug, Default)]
 pub(super) struct Bookmarks {
-    /// The last bookmark number sent to Redis. The lock is held until Redis has answered.
+    /// The last counter value sent to Redis. The lock is held until Redis has answered.
     sent: Mutex<u64>,
     confirmed: [AtomicU64; MAX_SECTIONS],
 }
@@ -45,7 +45,8 @@ pub(super) fn is_moving(error: &RedisError) -> bool {
 }
 
 impl Shared {
-    /// Writes the bookmarks of a new session.
+    /// Begins a cache session: writes a new number to the node's *bookmarks*, the counters in Redis that reveal data
+    /// loss.
     pub(super) async fn begin_session(&self) -> RedisResult<Session> {
         let (connection, generation) = self.server.connection_with_generation().await?;
         let space = self.server.claim_key_space().await.inspect_err(|error| self.note_error(error))?;
@@ -86,12 +87,12 @@ impl Shared {
         }
     }
 
-    /// Ends the session if any section has lost data.
+    /// Stops trusting Redis if any section (hash tag) of the cache has lost data.
     pub(super) async fn check_session(&self, session: Session) {
         join_all((0..session.layout.sections()).map(|section| self.read(session, section, Vec::new()))).await;
     }
 
-    /// Reads values, with one command for each section.
+    /// Reads cached values, with one Redis command for each section (hash tag) of the cache.
     pub(super) async fn fetch(&self, names: Vec<Vec<u8>>) -> Vec<Fetched> {
         let mut found = vec![None; names.len()];
         let Some(scope) = self.trust.scope() else { return found };

@@ -34,7 +34,7 @@ use super::value::Stamp;
 pub(super) struct Session {
     /// Identifies the connection. It rises with each reconnect.
     pub(super) generation: u64,
-    /// The number written to the node's bookmarks when the session began.
+    /// The value of the node's *bookmarks* (counters in Redis that reveal data loss) when the session began.
     pub(super) number: u64,
     /// How this deployment's keys are named. That can change only if Redis loses its data, which ends the session.
     pub(super) layout: Layout,
@@ -64,13 +64,13 @@ pub(super) struct Trust {
 }
 
 impl TrustScope {
-    /// Whether a link with this stamp is trusted.
+    /// Whether a cached link is fresh enough to use. `stamp` says when it was read from the database.
     pub(super) fn includes_link(&self, stamp: Stamp) -> bool {
         stamp.as_of.timeline == self.covered.timeline && stamp.as_of.seq >= self.covered.seq
     }
 
-    /// Whether an alias with this stamp is trusted. Its position doesn't matter, because aliases never change. But a
-    /// failover may have undone it, so the timeline must be the same.
+    /// Whether a cached alias may be used. Its age doesn't matter, because aliases never change. But a failover may
+    /// have undone it, so the Postgres timeline must be the same.
     pub(super) fn includes_key(&self, stamp: Stamp) -> bool {
         stamp.as_of.timeline == self.covered.timeline
     }

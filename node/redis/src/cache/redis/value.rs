@@ -45,14 +45,14 @@ pub(super) fn encode_link(name: &[u8], link: &Link, as_of: FeedPosition) -> Vec<
     sealed(name, pack(link, start))
 }
 
-/// Encodes a key that is stored under `name`.
+/// Encodes the cache entry of an alias: the link key (the link's number) that it maps to. `name` is the entry's name.
 pub(super) fn encode_key(name: &[u8], key: Key, as_of: FeedPosition) -> Vec<u8> {
     let mut bytes = header(KEY, Stamp { version: 0, as_of });
     bytes.extend(key.get().to_be_bytes());
     sealed(name, bytes)
 }
 
-/// Encodes a floor that is stored under `name`: versions below `version` are outdated.
+/// Encodes an invalidation marker that is stored under `name`: the link's versions below `version` are outdated.
 pub(super) fn encode_floor(name: &[u8], timeline: u32, version: i64) -> Vec<u8> {
     sealed(name, header(FLOOR, Stamp { version, as_of: FeedPosition { timeline, seq: 0 } }))
 }

@@ -1,4 +1,5 @@
-//! Changes the rows with counts, within a transaction. Totals are locked first, then days, quarter hours and leaders.
+//! Changes the rows with click counts, within a transaction. Totals are locked first, then days, quarter hours and the
+//! lists of most-clicked links.
 
 use std::collections::HashSet;
 
@@ -22,7 +23,7 @@ struct TallyTable {
     write: &'static str,
     /// Deletes and returns the rows with the given keys and periods.
     take: &'static str,
-    /// Deletes all rows of some subjects, and returns them without their visitors.
+    /// Deletes all rows of the given keys, and returns them without their data on unique visitors.
     take_all: &'static str,
 }
 
@@ -85,7 +86,7 @@ pub(super) async fn add(transaction: &mut Transaction<'_, Postgres>, added: &Add
     note_leaders(transaction, &Contenders::new(owners, &days)).await
 }
 
-/// Deletes a link's clicks. Returns the batches that subtract them from its groups.
+/// Deletes a link's clicks. Returns the batches that subtract them from the sums of its tags, domain and owner.
 pub(super) async fn reset(transaction: &mut Transaction<'_, Postgres>, reset: &Reset) -> sqlx::Result<Vec<NewBatch>> {
     let db = &mut **transaction;
     sqlx::query(NOTE_RESET).bind(reset.link.get()).execute(&mut *db).await?;

@@ -13,7 +13,8 @@ use stint_model::ports::link_store::{CreateOutcome, NewLink};
 use super::plain::is_plain;
 use crate::new_links::{Existing, Inserts, keys_to_find, names_to_find};
 
-/// The minimum size of a batch that skips the read for conflicts although its links aren't plain.
+/// The minimum size of a batch that skips the read for conflicts even if its links have aliases, idempotency keys or
+/// imported clicks.
 const LARGE_BATCH: usize = 128;
 /// After this many consecutive links without a conflict, large batches skip the read for conflicts.
 pub(super) const LONG_STREAK: usize = 4096;
@@ -60,7 +61,8 @@ impl Streak {
         let (outcomes, inserts) = Existing::default().decide(batch);
         let names: HashSet<&str> = inserts.aliases.iter().map(|(name, _)| name.as_str()).collect();
         let has_names = batch.iter().flat_map(names_to_find).all(|name| names.contains(name.as_str()));
-        // A link that isn't created, or that depends on another one's key, looks up more keys than it inserts.
+        // The unique index only checks inserted link keys. If a link isn't created, or depends on another link's key,
+        // there are more keys to check, and the read is needed.
         let has_keys = batch.iter().flat_map(keys_to_find).count() == inserts.links.len();
         if has_names && has_keys { Plan::AssumeNew(outcomes, inserts) } else { Plan::ReadFirst }
     }

@@ -116,7 +116,7 @@ pub(super) struct Progress {
 pub(super) struct Lineage {
     /// The cluster's system identifier.
     pub(super) system: i64,
-    /// The timeline that Postgres reports, without the offset that nodes add.
+    /// The timeline that Postgres reports, without the offset that nodes add after a restore or upgrade.
     pub(super) timeline: u32,
     /// Whether the server supports the WAL functions. Amazon Aurora doesn't.
     pub(super) shows_log: bool,
@@ -134,7 +134,8 @@ impl Check {
     }
 }
 
-/// Checks the connected server. Returns `None` if it isn't the primary of this lineage.
+/// Checks the connected server. Returns `None` if it isn't the primary of the database cluster and timeline in
+/// `lineage`.
 pub(super) async fn check_primary(connection: &mut PgConnection, lineage: Lineage) -> sqlx::Result<Option<Check>> {
     let check = check(connection, lineage.shows_log).await?;
     Ok((check.lineage() == Some(lineage)).then_some(check))

@@ -8,8 +8,8 @@ use stint_model::domain::deployment::DeploymentId;
 
 use super::restores::marks_table;
 
-/// Stores a new random deployment ID if the database has none, or is a copy. A copy that is being adopted (`$1`) keeps
-/// the original's ID.
+/// Stores a new random deployment ID if the database has none, or is a copy. A copy that replaces the original (`$1`)
+/// keeps the original's ID.
 const ASSIGN: &str = concat!(
     "INSERT INTO settings (name, value) VALUES ('deployment', right(gen_random_uuid()::text, 12) || ' ' || ",
     marks_table!(),

@@ -44,8 +44,8 @@ struct WrongServer;
 
 impl Pool {
     /// A pool of up to `size` connections, which are opened when they are needed. With `primary`, a new connection is
-    /// only accepted if it leads to the primary of this lineage, because a host name may lead to another server since
-    /// the last check.
+    /// only accepted if it leads to the primary of that database cluster and timeline, because a host name may lead to
+    /// another server since the last check.
     pub(super) fn new(options: PgConnectOptions, size: u32, primary: Option<Lineage>) -> Self {
         let signs = Arc::new(Signs { is_silent: AtomicBool::new(false), last_use: Mutex::new(Instant::now()) });
         let [opened, taken, returned] = [(); 3].map(|()| Arc::clone(&signs));

@@ -35,8 +35,8 @@ const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 pub struct Deployment {
     /// Where all nodes record the highest timeline. Without it, a node only knows the timelines that it has seen itself.
     pub register: Option<Arc<dyn TimelineRegister>>,
-    /// The fingerprint of the code key. The timeline of a database with another code key is never written to the
-    /// register.
+    /// The fingerprint of the code key. The timeline of a database with another code key is never announced to the
+    /// other nodes.
     pub code_key: Option<String>,
     /// Whether the first primary that this node finds may be a copy or an empty database. That database then replaces
     /// the original for all nodes.
@@ -139,11 +139,12 @@ pub(super) async fn choose(tracker: Arc<Tracker>, deployment: Deployment, stop: 
 struct Chooser<'a> {
     tracker: &'a Tracker,
     deployment: Deployment,
-    /// The primary that was chosen last. The register has confirmed its timeline, unless the register is optional.
+    /// The primary that was chosen last. Its timeline was checked against the highest one that the nodes share, unless
+    /// that check is optional.
     used: Option<Used>,
-    /// The candidate that the last attempt refused because it lacks data of its timeline. It gets a new timeline number
-    /// only in the second attempt: the server with the complete data may return, and nodes of older versions announce a
-    /// timeline before they record it.
+    /// The candidate that the last attempt refused because it lacks data that another primary wrote under the same
+    /// timeline number. It gets a new timeline number only in the second attempt: the server with the complete data may
+    /// return, and nodes of older versions announce a timeline before they record it.
     diverged: Option<Candidate>,
 }
 
@@ -209,7 +210,8 @@ impl Chooser<'_> {
         Ok((connection, found))
     }
 
-    /// Checks the server again, and reads its record. In a transaction, a connection pooler uses one server for both.
+    /// Checks the server again, and reads what nodes have recorded in it, such as the last timeline. In a transaction,
+    /// a connection pooler uses one server for both.
     async fn look(&self, transaction: &mut PgConnection, lineage: Lineage) -> Result<Found, Refusal> {
         let role = check_primary(transaction, lineage).await?.map(|check| check.role);
         let Some(Role::Primary { position, .. }) = role else { return Err(Refusal::Changed) };
@@ -240,7 +242,8 @@ impl Chooser<'_> {
         }
     }
 
-    /// Asks the register for the highest timeline, unless the answer wouldn't change anything.
+    /// Asks the allocators or Redis for the highest Postgres timeline that any node has used, unless the answer
+    /// wouldn't change anything.
     async fn ask_register(&self, candidate: Candidate, found: &Found) -> Result<(), Refusal> {
         let claim = self.claim(found);
         let timeline = claim.timeline();
@@ -250,10 +253,10 @@ impl Chooser<'_> {
         if self.used.is_some_and(|used| used.timeline == timeline) {
             return Ok(());
         }
-        // The server can already be used for reads while the register is asked.
+        // The server can already be used for reads while the node waits for the highest known timeline.
         self.tracker.state().hold_back(candidate);
-        // A copy needs the register's answer. Using it overwrites the records that identify it as a copy, so it
-        // couldn't be adopted later.
+        // For a copy of the database, the highest known timeline must be read first. Using the copy overwrites the rows
+        // that identify it as one, so `--adopt-database` wouldn't work later.
         let may_skip = match claim.origin() {
             Origin::Same | Origin::New => true,
             Origin::Unrecorded => claim.adopts == Adopts::Nothing,
@@ -294,8 +297,8 @@ impl Chooser<'_> {
     ) -> Result<Used, Refusal> {
         let mut transaction = connection.begin().await?;
         record::lock(&mut transaction).await?;
-        // `newest` is read before the database's record, because other nodes announce a timeline only after they have
-        // recorded it.
+        // Read the highest announced timeline before the one in the database, because other nodes write them in the
+        // opposite order.
         let newest = self.tracker.state().newest;
         let found = self.look(&mut transaction, lineage).await?;
         let succession = Claim { newest, ..self.claim(&found) }.judge()?;

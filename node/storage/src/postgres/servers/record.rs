@@ -5,7 +5,7 @@ use sqlx::PgConnection;
 use super::restores;
 use super::succession::Recorded;
 
-/// How many link keys a lane's mark skips after each promotion: more than a lagging replica may have missed.
+/// How many link keys are skipped after each promotion of a replica: more than a lagging replica may have missed.
 pub(in crate::postgres) const JUMP: i64 = 1 << 28;
 
 /// What stands in place of the code key's fingerprint while `stint move` fills the database. Older releases may print
@@ -36,9 +36,10 @@ INSERT INTO settings (name, value)
 VALUES ('timeline', concat_ws(' ', $1, $2, coalesce($3, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)))
 ON CONFLICT (name) DO UPDATE SET value = excluded.value RETURNING split_part(value, ' ', 3)::bigint";
 
-/// A promoted replica may not know the last blocks that the database recorded or issued. So the marks jump ahead, once
-/// for each timeline. A mark of 0 jumps as well, because the first blocks may be missing. On timeline 1, there was no
-/// promotion yet. In a copy of the database, the lanes may be on a higher timeline than the server.
+/// A promoted replica may not know the last blocks of link keys that the database recorded or issued. So the high-water
+/// marks of used keys jump ahead, once for each timeline. A mark of 0 jumps as well, because the first blocks may be
+/// missing. On timeline 1, there was no promotion yet. In a copy of the database, the rows of `lanes` may be on a
+/// higher timeline than the server.
 const JUMP_MARKS: &str = "
 UPDATE lanes SET mark = mark + $2, timeline = $1 WHERE lane IN (1, 2) AND timeline <> $1";
 
@@ -56,8 +57,8 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Reads the record. Returns `None` if the database has no schema. The statements are unnamed for connection
-    /// poolers, so they need a transaction.
+    /// Reads what nodes have recorded about their use of this database. Returns `None` if the database has no schema.
+    /// The statements are unnamed for connection poolers, so they need a transaction.
     pub(super) async fn read(transaction: &mut PgConnection) -> sqlx::Result<Option<Self>> {
         let has_schema = sqlx::query_scalar("SELECT to_regclass('lanes') IS NOT NULL").persistent(false);
         let has_schema: bool = has_schema.fetch_one(&mut *transaction).await?;
@@ -67,7 +68,7 @@ impl Record {
         sqlx::query_as(READ).persistent(false).bind(restores::SETTING).fetch_optional(transaction).await
     }
 
-    /// Parses the record: on which timeline nodes last used the database, and whether it was moved since.
+    /// Parses the stored settings: on which timeline nodes last used the database, and whether it was moved since.
     pub(super) fn recorded(&self) -> Recorded {
         let word = |at: usize| self.timeline.as_deref()?.split(' ').nth(at)?.parse::<i64>().ok();
         let number = |found: Option<i64>| found.and_then(|found| u32::try_from(found).ok()).unwrap_or(0);
@@ -86,8 +87,8 @@ pub(super) async fn lock(transaction: &mut PgConnection) -> sqlx::Result<()> {
     sqlx::raw_sql(LOCK).execute(transaction).await.map(drop)
 }
 
-/// Records that the database is used on this timeline, and raises the marks of the lanes if that is necessary. Returns
-/// when the timeline began.
+/// Records that the database is used on this timeline, and skips the link keys whose use a failover or restore may have
+/// lost. Returns when the timeline began.
 pub(super) async fn write(
     transaction: &mut PgConnection,
     before: &Recorded,

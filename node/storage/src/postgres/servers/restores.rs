@@ -1,5 +1,5 @@
-//! Raises the marks of lanes after the database was restored from a backup, because the old marks are below keys that
-//! were issued since.
+//! Raises the high-water marks of used link keys (the table `lanes`) after the database was restored from a backup,
+//! because the old marks are below keys that were issued since.
 //!
 //! A restored dump is detected by its tables, which are new. A data directory or volume that was rolled back can't be
 //! distinguished from a server that was only restarted. So the marks jump after each restart: the longer ago a node
@@ -28,8 +28,9 @@ pub(super) const LOCATION: &str = concat!(
     ", extract(epoch FROM pg_postmaster_start_time())::text, (extract(epoch FROM clock_timestamp()) * 1000)::bigint"
 );
 
-/// Raises the marks of the Redis and Postgres lanes by `$1`. A missing lane is created with the mark `$2` on the
-/// timeline `$3`. Marks that are 0 or missing jump as well, because the first blocks may have been lost.
+/// Skips `$1` link keys in the key ranges (*lanes*) of Redis and Postgres, by raising their high-water marks. A missing
+/// lane is created with the mark `$2` on the timeline `$3`. Marks that are 0 or missing jump as well, because the first
+/// blocks may have been lost.
 const JUMP_AHEAD: &str = "
 INSERT INTO lanes (lane, source, mark, timeline) VALUES (1, $4, $2, $3), (2, $5, $2, $3)
 ON CONFLICT (lane) DO UPDATE SET mark = lanes.mark + $1";
@@ -37,8 +38,8 @@ ON CONFLICT (lane) DO UPDATE SET mark = lanes.mark + $1";
 const SAVE_LOCATION: &str = "
 INSERT INTO settings (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value";
 
-/// Where the marks are kept: the table and its database cluster, the start time of the server, and when this was
-/// recorded.
+/// A fingerprint by which nodes detect a restore or restart: the identity of the table `lanes` and its database
+/// cluster, the start time of the server, and when this was recorded.
 #[derive(Debug, PartialEq, Eq)]
 struct MarksLocation {
     table: String,
@@ -61,8 +62,9 @@ impl MarksLocation {
     }
 }
 
-/// Makes the marks of Redis and Postgres blocks jump if the database was restored or restarted since a node last
-/// checked it. This happens once for all nodes. `after_promotions` is how far existing marks jump for this timeline.
+/// Skips ahead in the link keys that Redis and Postgres issue, if the database was restored or restarted since a node
+/// last checked it. This happens once for all nodes. `after_promotions` is how many keys are skipped for the failovers
+/// that led to this timeline.
 pub(super) async fn jump_if_restored(
     transaction: &mut PgConnection,
     timeline: i32,
@@ -81,7 +83,7 @@ pub(super) async fn jump_if_restored(
     };
     if jump > 0 {
         let jump = i64::try_from(jump).unwrap_or(i64::MAX);
-        // A promotion may have lost a lane's row, so a new row also includes the jump for promotions.
+        // A failover may have lost a row of `lanes`, so a new row also skips the link keys that a failover skips.
         let first = jump.saturating_add(after_promotions);
         let jumping = sqlx::query(JUMP_AHEAD).persistent(false).bind(jump).bind(first).bind(timeline);
         jumping.bind(REDIS_SOURCE).bind(POSTGRES_SOURCE).execute(&mut *transaction).await?;

@@ -30,7 +30,7 @@ pub(super) struct Recorded {
 /// The primary that a node has used last.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Used {
-    /// The primary's timeline, including the offset that nodes add.
+    /// The primary's timeline, including the offset that nodes add after a restore or upgrade.
     pub(super) timeline: u32,
     /// When a node first used the database on `timeline`, in Unix microseconds.
     pub(super) began: Option<i64>,
@@ -41,7 +41,7 @@ pub(super) struct Used {
 /// A server that says it is a primary, with everything needed to decide whether nodes may use it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Claim<'a> {
-    /// The timeline that the server reports, without the offset that nodes add.
+    /// The timeline that the server reports, without the offset that nodes add after a restore or upgrade.
     pub(super) own_timeline: u32,
     /// The server's flushed WAL position.
     pub(super) position: u64,
@@ -159,14 +159,14 @@ impl Claim<'_> {
             Origin::Same if era(timeline) < era(newest) => return Err(Outdated::Replaced),
             Origin::Same if timeline < newest => return Err(Outdated::Old { timeline, newest }),
             Origin::Same if timeline == newest && self.has_diverged() => return Ok(Succession::Diverged),
-            // A timeline of a later era would make all other nodes drop their primary. So it needs an explicit
-            // adoption, in case this node has a wrong URL.
+            // A timeline of a later era (the number range of a replacement database) would make all other nodes drop
+            // their primary. So it needs `--adopt-database`, in case this node has a wrong URL.
             Origin::Same | Origin::Unrecorded => {
                 timeline >= newest && (era(timeline) == era(newest) || self.adopts != Adopts::Nothing)
             }
             Origin::New if self.adopts == Adopts::Copy => return Err(Outdated::Empty),
-            // Until the first adoption, a copy on the current timeline is accepted. Restore scripts rely on this,
-            // because older versions have no `--adopt-database`.
+            // Until an operator first replaces the database explicitly, a copy on the current timeline is accepted.
+            // Restore scripts rely on this, because older versions have no `--adopt-database`.
             Origin::Copy | Origin::New => timeline == newest && era(newest) == 0,
         };
         if is_usable { Ok(Succession::Continues) } else { Err(Outdated::NotAdopted { timeline, newest }) }

@@ -52,11 +52,12 @@ pub(super) struct State {
     pub(super) current: Option<usize>,
     /// The last server that was the primary, with its cluster and timeline.
     pub(super) last: Option<Candidate>,
-    /// The timeline of the current or last primary, including the offset that nodes add.
+    /// The timeline of the current or last primary, including the offset that nodes add after a restore or upgrade.
     pub(super) timeline: u32,
-    /// The highest timeline, including the offset, that any node is known to have used.
+    /// The highest Postgres timeline that any node is known to have used, including the offset for restores and
+    /// upgrades.
     pub(super) newest: u32,
-    /// The highest timeline, without the offset, on which this node has seen a primary of the cluster in use.
+    /// The highest timeline, as Postgres reports it, on which this node has seen a primary of the cluster in use.
     pub(super) highest: u32,
     /// The system identifiers of clusters that were replaced, or are only copies.
     pub(super) foreign: Vec<i64>,
@@ -186,7 +187,7 @@ impl Tracker {
         let Some((index, lineage)) = state.last else { return };
         self.drop_primary(&mut state, "another node uses a primary on a newer timeline");
         if era(newest) > era(state.timeline) {
-            // Another server was adopted. It may have any system identifier and any timeline.
+            // An operator has replaced the database. The new server may have any system identifier and any timeline.
             state.note_foreign(lineage.system);
             (state.last, state.highest) = (None, 0);
             self.update_rotation(&mut state);
@@ -213,7 +214,8 @@ impl Tracker {
         }
     }
 
-    /// Starts using this server as the primary. `timeline` includes the offset that nodes add.
+    /// Starts using this server as the primary. `timeline` includes the offset that nodes add after a restore or
+    /// upgrade.
     pub(super) fn use_as_primary(&self, state: &mut State, (index, lineage): Candidate, timeline: u32) {
         let is_new = timeline != state.timeline;
         if let Some(metrics) = &self.metrics

@@ -1,4 +1,5 @@
-//! Blocks of IDs from the database never overlap or start below the mark, and jump far ahead after a promotion.
+//! Blocks of IDs from the database never overlap or start below the high-water mark of used IDs, and jump far ahead
+//! after a promotion.
 
 use stint_idgen::{IdRange, Lane};
 use stint_model::ports::block_store::BlockStore as _;

@@ -14,8 +14,9 @@ use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
 use crate::clicks::queue;
 use crate::sqlite::{SqliteStore, begin, failed};
 
-/// Caps each reset's `last_batch` at the highest ID in the queue. After a move to Postgres, new batch IDs continue from
-/// there, and an old reset must not discard their clicks.
+/// A reset of a link's statistics discards its queued clicks up to `last_batch`. This caps that value at the highest ID
+/// in the queue. After a move to Postgres, new batch IDs continue from there, and an old reset must not discard their
+/// clicks.
 const LOWER_RESETS: &str = "UPDATE click_resets SET last_batch = min(last_batch, (SELECT max(id) FROM click_queue))";
 
 #[async_trait]

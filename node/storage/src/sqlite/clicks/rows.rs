@@ -20,7 +20,7 @@ struct TallyTable {
     write: &'static str,
     /// Deletes and returns the rows with the given keys and periods.
     take: &'static str,
-    /// Deletes all rows of some subjects, and returns them without their visitors.
+    /// Deletes all rows of the given keys, and returns them without their data on unique visitors.
     take_all: &'static str,
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn add(transaction: &mut Transaction<'_, Sqlite>, added: &Addit
     note_leaders(transaction, &contenders.unwrap_or_default()).await.map_err(failed("note the links with most clicks"))
 }
 
-/// Deletes a link's clicks. Returns the batches that subtract them from its groups.
+/// Deletes a link's clicks. Returns the batches that subtract them from the sums of its tags, domain and owner.
 pub(super) async fn reset(transaction: &mut Transaction<'_, Sqlite>, reset: &Reset) -> sqlx::Result<Vec<NewBatch>> {
     let db = &mut **transaction;
     sqlx::query(NOTE_RESET).bind(reset.link.get()).execute(&mut *db).await?;
@@ -110,7 +110,7 @@ async fn subtract(transaction: &mut Transaction<'_, Sqlite>, removed: &ByTable) 
     Ok(())
 }
 
-/// The numbers of subjects as a JSON array.
+/// The numbers that identify these links or groups of links, as a JSON array.
 pub(super) fn json(subjects: &[Subject]) -> String {
     serde_json::Value::from(numbers(subjects)).to_string()
 }

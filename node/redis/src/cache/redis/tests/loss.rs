@@ -62,13 +62,13 @@ async fn an_old_dump_brings_no_old_target_back() {
 
     redis.restore(&dump);
     eventually("the loss is noticed", async || node.version(7).await.is_none() && node.cache.needs_replay()).await;
-    // The change was deleted: the record begins with number 12.
+    // The edit is no longer in the database's change record, which now begins at position 12.
     node.replay(at(11), &[]).await;
     assert_eq!(node.version(7).await, None, "the link lacks a change that is no longer in the record");
     // If the replayed change record lacked the edit, the node would trust the old value in Redis.
     node.replay(at(10), &[]).await;
     assert_eq!(node.version(7).await, Some(1));
-    // The record still contains the change.
+    // This time, the database's change record still contains the edit.
     node.replay(at(10), &[(link(7, 2).key, 2)]).await;
     assert_eq!(node.version(7).await, None);
 }

@@ -16,7 +16,8 @@ fn marks(server: &stint_testbed::postgres::Postgres) -> String {
     server.execute("SELECT string_agg(lane || ':' || mark || '@' || timeline, ' ' ORDER BY lane) FROM lanes")
 }
 
-/// Whether the marks of blocks have jumped once, on timeline 2: lane 1 from `first`, lane 2 from 0.
+/// Whether the high-water marks of used link keys have skipped ahead exactly once, on timeline 2: from `first` for
+/// Redis (lane 1), and from 0 for Postgres (lane 2).
 fn have_jumped(marks: &str, first: i64) -> bool {
     let jumped = |lane: &str, from: i64| {
         let mark = marks.split(' ').find_map(|mark| mark.strip_prefix(lane)?.strip_suffix("@2"));

@@ -17,7 +17,7 @@ fn mark(server: &Postgres, lane: u8) -> i64 {
     server.execute(&format!("SELECT mark FROM lanes WHERE lane = {lane}")).parse().unwrap()
 }
 
-/// Lets a new node use the server as its primary. Returns the marks afterwards.
+/// Lets a new node use the server as its primary. Returns each source's high-water mark of used link keys afterwards.
 async fn marks_after_a_check(server: &Postgres) -> [i64; 3] {
     let node = Node::start(&options(&[server], &[]), None);
     node.has_primary(server, 1).await;

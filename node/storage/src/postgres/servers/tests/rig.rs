@@ -55,7 +55,7 @@ pub(super) struct Node {
     tasks: Tasks,
 }
 
-/// A primary with the role and tables that a node needs, in the state after a first start with no lane in use.
+/// A primary with the role and tables that a node needs, in the state after a first start that issued no link keys.
 pub(super) fn primary() -> Postgres {
     let server = Postgres::start();
     server.execute(ROLE);
