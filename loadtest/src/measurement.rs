@@ -31,7 +31,7 @@ impl Measurement {
         self.processes.or_else(|| self.servers.as_ref().and_then(counted))
     }
 
-    /// How long the reserved link keys will last at the current rate: the minimum over all servers.
+    /// How long the IDs reserved for new links will last at the current rate: the minimum over all servers.
     pub(crate) fn headroom_seconds(&self) -> Option<f64> {
         self.servers.as_ref()?.lowest("stint_id_headroom_seconds", &[("namespace", "links")])
     }

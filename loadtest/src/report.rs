@@ -58,12 +58,12 @@ pub struct Summary {
     /// The failed requests, by their cause.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Failure>,
-    /// For `visitors`: the clicks in the statistics of its links.
+    /// For the scenario `visitors`: how many clicks the servers' statistics show for the test links.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clicks_counted: Option<u64>,
     #[serde(skip)]
     pub(crate) by_second: Vec<Second>,
-    /// The changes between the first and the last tenth of `soak`.
+    /// How latency, memory and reserved IDs changed between the first and the last tenth of the scenario `soak`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drift: Option<Drift>,
     /// The runs of a smoke test.
@@ -78,7 +78,7 @@ pub struct Drift {
     pub p99_ms: [f64; 2],
     /// The memory of all servers, in total: of the processes in `--server-pid`, otherwise according to their metrics.
     pub resident_bytes: [Option<f64>; 2],
-    /// How long the reserved link keys will last at the current rate: the minimum over all servers.
+    /// How long the IDs reserved for new links will last at the current rate: the minimum over all servers.
     pub headroom_seconds: [Option<f64>; 2],
 }
 

@@ -47,7 +47,7 @@ pub(crate) struct Run {
     pub(crate) links: Vec<Link>,
     /// The URLs of the scenario `urls`.
     pub(crate) lines: Vec<String>,
-    /// The index of the next line.
+    /// The index of the next URL in `lines` to shorten.
     pub(crate) next_line: AtomicUsize,
     /// The requests for each alias.
     pub(crate) aliases: Mutex<AliasRequests>,
@@ -55,7 +55,7 @@ pub(crate) struct Run {
     pub(crate) start: Barrier,
     /// Limits the concurrent bulk requests to each target.
     pub(crate) bulk_slots: Vec<Semaphore>,
-    /// The requests of `visitors`, by the link's code.
+    /// How often the scenario `visitors` has requested each link, by the link's code.
     pub(crate) clicks: Mutex<BTreeMap<String, LinkClicks>>,
     failures: Mutex<Failures>,
     finished_users: AtomicUsize,

@@ -153,7 +153,7 @@ impl Session {
         targets::scrape(&self.api.client, &self.pages).await
     }
 
-    /// For `soak`: measures the servers in the middle of the first and of the last tenth.
+    /// For the scenario `soak`: measures the servers in the middle of the first and of the last tenth of the run.
     async fn measure_twice(&self, run: &Run) -> Option<[Measurement; 2]> {
         if run.scenario != ScenarioName::Soak {
             return None;

@@ -72,7 +72,7 @@ impl Api {
         Self { client, key }
     }
 
-    /// Whether requests carry a key.
+    /// Whether requests carry an API key.
     pub(crate) const fn has_key(&self) -> bool {
         self.key.is_some()
     }
@@ -99,7 +99,7 @@ impl Api {
         }
     }
 
-    /// `GET /{code}`, without the key, because following links needs none.
+    /// `GET /{code}`, without the API key, because following links needs none.
     pub(crate) fn follow(&self, base: &str, code: &str) -> RequestBuilder {
         self.client.get(format!("{base}/{code}"))
     }

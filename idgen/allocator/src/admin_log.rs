@@ -94,7 +94,8 @@ fn hide_keys(value: &mut Value) {
     }
 }
 
-/// Whether the command comes from an operator. Nodes send the commands for `links` by themselves.
+/// Whether the command comes from an operator. Commands for the built-in namespace `links` don't count, because nodes
+/// send them automatically.
 pub(crate) fn is_administrative(command: &Command) -> bool {
     match command {
         Command::CreateNamespace { name, .. }

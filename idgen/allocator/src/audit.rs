@@ -1,4 +1,5 @@
-//! The audit of the grants that a member has applied: it keeps the auditor's findings and the newest records.
+//! Runs the auditor, which checks a member's applied log entries for errors such as overlapping blocks of IDs. Keeps
+//! its findings and the newest audit records.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,14 +19,14 @@ const PAGE: usize = 256;
 /// How often a reader that has read everything looks for new records.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The audit of one member.
+/// One member's recent audit records, and its auditor, which checks that no ID is granted twice.
 #[derive(Debug)]
 pub struct AuditLog(Mutex<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     auditor: Auditor,
-    /// How many contradictions were found before the last snapshot was installed.
+    /// How many violations, such as overlapping grants, were found before the last snapshot was installed.
     past_violations: u64,
     records: VecDeque<AuditRecord>,
     /// The index of the newest record that was dropped.
@@ -62,7 +63,7 @@ impl AuditLog {
         inner.auditor = Auditor::resume(state);
     }
 
-    /// How many contradictions were found.
+    /// How many violations the audit has found, such as IDs that were granted twice.
     pub fn violations(&self) -> u64 {
         let inner = self.0.lock();
         inner.past_violations + inner.auditor.violations()

@@ -49,7 +49,8 @@ pub struct Cluster {
     pub founders: Option<BTreeMap<NodeId, Member>>,
 }
 
-/// A member's disk: its health, and the markers that are stored beside the log.
+/// A member's disk: its health, and what it stores besides the log (the cluster, and whether the data is a restored
+/// copy).
 #[async_trait]
 pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// Why writing has failed permanently, if it has.
@@ -86,8 +87,8 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// If it can't be written.
     async fn mark_as_original(&self) -> io::Result<()>;
 
-    /// Recreates the marker file of the original, so that earlier backups are detected as copies. Does nothing for a
-    /// copy.
+    /// Recreates the marker file whose creation time tells the original data directory from a copy, so that earlier
+    /// backups are detected when restored. Does nothing if the directory is already a copy.
     ///
     /// # Errors
     /// If it can't be written.
@@ -95,7 +96,8 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
         Ok(())
     }
 
-    /// Marks the data as a copy from the next start on, because it lacks entries. Returns once this is on disk.
+    /// Marks the data as incomplete, so that the next start treats it like a restored backup. Returns once this is on
+    /// disk.
     ///
     /// # Errors
     /// If it can't be written.

@@ -38,7 +38,7 @@ pub fn decode_rpc(bytes: &[u8]) {
     sealed::<EntryRecord>(bytes);
     sealed::<LogIdRecord>(bytes);
     sealed::<BTreeMap<NodeId, Member>>(bytes);
-    // The leader's number, or the index of an audit record.
+    // Two messages are an `Option<u64>`: the leader's node ID, and the index of an audit record.
     sealed::<Option<u64>>(bytes);
     sealed::<OriginRequest>(bytes);
     sealed::<Option<IdOrigin>>(bytes);

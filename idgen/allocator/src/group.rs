@@ -1,7 +1,7 @@
 //! One member of the allocators' group: its log, its state, its Raft instance, and the commands that it receives.
 //!
-//! Guarantees: a command is answered only after it was committed and applied. Every command carries the stamp of the
-//! term in which it is appended.
+//! Guarantees: a command is answered only after it was committed and applied. Every command carries a timestamp from
+//! the leader of the term in which it is appended.
 
 mod hand_over;
 mod leader;
@@ -108,16 +108,16 @@ pub struct Group {
     last_status: tokio::sync::Mutex<Option<(Instant, Bytes)>>,
     survey: Arc<Survey>,
     standing: Mutex<Standing>,
-    /// Notified when `standing` becomes `Waiting`, to wake the task that watches the members.
+    /// Notified when this member's data turns out to be possibly incomplete, to wake the task that runs the recovery.
     distrusted: Notify,
-    /// Held while the data is marked as the original or as a copy.
+    /// Held while the marker file is changed that says whether the data directory is a restored copy.
     marking: tokio::sync::Mutex<()>,
     /// The leader that doesn't answer this member's polls, if any, and how many polls in a row it has missed.
     missed_answers: Mutex<(Option<NodeId>, u32)>,
     /// For each lagging member: its last replicated entry, and since when it has made no progress.
     behind: Mutex<BTreeMap<NodeId, (Option<LogId>, Instant)>>,
-    /// The time of the latest lost entry whose IDs this process has skipped. The lock is held while skipping after a
-    /// rollback.
+    /// After a rollback of the log, the leader skips the IDs that lost entries may have granted. This is the timestamp
+    /// of the latest lost entry handled so far. The lock is held during the skip.
     skipped_to_ms: tokio::sync::Mutex<u64>,
 }
 
@@ -181,7 +181,7 @@ impl Group {
         let state = StateMachine::restore(snapshots).map_err(OpenError::Snapshot)?;
         let had_log = log.get_log_state().await.map_err(consensus)?.last_log_id.is_some();
         let config = options.raft_config(peers.round_trip()).map_err(consensus)?;
-        // Whether this member may lead is decided below.
+        // Elections stay off until `begin` has checked that this member's data can be trusted.
         let config = Arc::new(openraft::Config { enable_elect: false, ..config });
         let seed = u64::from_be_bytes(random_128(&*options.entropy)[..8].try_into().expect("eight bytes"));
         let elections = Arc::new(Elections::new(state.clone(), Arc::clone(&disk), peers.round_trip()));
@@ -247,7 +247,7 @@ impl Group {
     }
 
     /// Waits until the group has committed a command since this member was started. By then the group has skipped the
-    /// IDs that may be missing from the data, so from then on the data counts as the original.
+    /// IDs that may be missing from the data, so from then on the data no longer counts as a restored copy.
     pub async fn wait_for_first_commit(&self) {
         while let Err(error) = self.submit(NO_CHANGE).await {
             tracing::debug!(error = %Chain(&error), "no command has been committed since the start");
@@ -335,15 +335,14 @@ impl Group {
         Ok(self.proposer.propose(command).await?)
     }
 
-    /// Commits a command as the leader, after checking the last entry that the node has `seen` for a rollback. Also
-    /// returns the last applied entry.
+    /// Commits a command as the leader, and also returns the last applied entry. `seen` is the last log entry that the
+    /// calling node knows. If a rollback has lost that entry, IDs are skipped first.
     pub(crate) async fn propose_after(
         &self,
         seen: Option<Position>,
         command: Command,
     ) -> Result<(Reply, Option<Position>), CoordinationError> {
-        // Even if the outcome of the skip is unknown, the node's command wasn't proposed. So the error is
-        // "unavailable".
+        // Any error here means "unavailable", never "outcome unknown": the node's own command wasn't proposed yet.
         self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
         Ok((self.propose(command).await?, self.state.trail().last()))
     }
@@ -361,7 +360,7 @@ impl Group {
         Ok((reply, Position::of_headers(answer.headers())))
     }
 
-    /// The majority's time in Unix milliseconds, or this member's if that is unknown.
+    /// The Unix millisecond that a majority of the voters' clocks has reached, or the local time if that is unknown.
     fn now_ms(&self) -> u64 {
         self.survey.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
     }

@@ -85,7 +85,8 @@ impl LogStore {
         Ok(Storage { log, snapshots, disk, identity: found.identity })
     }
 
-    /// Changes the file `original`. The lock is held until the change ends, even if the caller gives up.
+    /// Changes the marker file that detects restored backups. The lock is held until the change ends, even if the
+    /// caller gives up.
     async fn change_mark(&self, change: fn(&Path) -> io::Result<()>) -> io::Result<()> {
         let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
         let marking = Arc::clone(&self.shared.marking).lock_owned().await;

@@ -350,7 +350,7 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
         };
         tracing::warn!("{why}");
         self.member.wait_for(why);
-        // The member holds the sender, and exists as long as this task.
+        // `self.member` owns the channel's sender, so the channel can't close while this task runs.
         self.joins.recv().await.expect("the sender is held by the member")
     }
 }

@@ -37,7 +37,7 @@ pub struct MemberMetrics {
     pub commands: Counter,
     /// Timestamps that were held back because the leader's clock had jumped ahead.
     pub stamps_refused: Counter,
-    /// Contradictions that the audit has found.
+    /// Violations that the audit has found, such as IDs that were granted twice.
     pub audit_violations: Counter,
     /// Worker leases that have neither been released nor expired.
     pub worker_leases: Gauge,
@@ -63,7 +63,7 @@ pub struct PoolMetrics {
 pub struct ConditionMetrics {
     /// How far this member's clock is ahead of the majority's, in seconds.
     pub clock_offset: Gauge,
-    /// How far the group's time is ahead of the majority's clocks, in seconds.
+    /// How far the Raft log's timestamps are ahead of the majority's clocks, in seconds.
     pub time_ahead: Gauge,
     /// The number of paused namespaces.
     pub paused: Gauge,

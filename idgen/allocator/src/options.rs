@@ -63,7 +63,8 @@ impl GroupOptions {
             enable_pre_vote: Some(true),
             // Twice the longest election timeout: with five voters a leader that lost its quorum must notice it.
             quorum_loss_probe_interval: Some(2 * scaled(250)),
-            // A restarted leader must be elected again, so that each leadership has its own term with its own stamps.
+            // A restarted leader must be elected again, so that each leadership has its own term with its own
+            // timestamps.
             enable_leader_restore: Some(false),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
             max_in_snapshot_log_to_keep: self.entries_kept,

@@ -78,7 +78,7 @@ pub struct RemoteAllocator {
     seen: Mutex<Option<Position>>,
     secret: Option<ClusterSecret>,
     cluster_id: OnceLock<Arc<str>>,
-    /// The highest Postgres timeline that any allocator has reported.
+    /// The highest Postgres timeline (failover epoch) that any allocator has reported.
     timeline: AtomicU64,
     patience: Duration,
     round_trip: RoundTrip,
@@ -87,7 +87,7 @@ pub struct RemoteAllocator {
     /// The result of the last check by [`RemoteAllocator::watch`].
     availability: Mutex<Result<(), String>>,
     is_rejected: AtomicBool,
-    /// See [`Availability::admission`].
+    /// Whether the allocators accept this newly started node: see [`Availability::admission`].
     admission: Mutex<Result<(), String>>,
 }
 
@@ -194,8 +194,8 @@ impl RemoteAllocator {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
         }
         if let position @ Some(_) = Position::of_headers(answer.headers()) {
-            // The leader has checked `sent` for a rollback, so the leader's position replaces `sent` even if it is
-            // lower.
+            // Adopt the leader's log position even if it is below the position that this call sent: the leader has then
+            // already handled the rollback.
             let mut seen = self.seen.lock();
             *seen = if *seen == sent { position } else { position.max(*seen) };
         }
@@ -214,7 +214,7 @@ impl Allocator for RemoteAllocator {
         self.cluster_id.get().cloned()
     }
 
-    /// While [`RemoteAllocator::watch`] runs, the timeline is at most a second old.
+    /// The cached Postgres timeline. While [`RemoteAllocator::watch`] runs, it is at most a second old.
     fn known_timeline(&self) -> u64 {
         self.timeline.load(Ordering::Relaxed)
     }
@@ -252,7 +252,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
-        // If the member is too old to know this call, the group can't have any patterns.
+        // If the member is too old to know this call, the group can't have any patterns such as `tickets.*`.
         Ok(self.ask_if_known(path::PATTERN, encoded(name)).await?.flatten())
     }
 

@@ -127,7 +127,7 @@ pub(crate) struct JoinRequest {
     pub(crate) cluster_id: String,
 }
 
-/// Asks which holder received an ID.
+/// Asks which node was granted the block that contains an ID.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OriginRequest {
     pub(crate) namespace: NamespaceName,

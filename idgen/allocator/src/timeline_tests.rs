@@ -1,4 +1,4 @@
-//! The stored timeline, with a real group of one allocator.
+//! Tests that a real group of one allocator stores the Postgres timeline, which rises with each database failover.
 
 use std::sync::Arc;
 

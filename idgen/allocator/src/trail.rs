@@ -23,7 +23,7 @@ const KEPT: usize = 1 << 16;
 pub(crate) struct Position {
     index: u64,
     term: u64,
-    /// The state's clock after the entry.
+    /// The highest timestamp applied up to this entry, in Unix milliseconds.
     pub(crate) clock_ms: u64,
     last_grant: u64,
     pub(crate) restored_at_ms: u64,
@@ -77,8 +77,8 @@ impl Trail {
         self.0.back().copied()
     }
 
-    /// If the applied entries are known to lack `seen`: the timestamp of the last entry that can precede `seen`, or 0
-    /// if that entry is forgotten.
+    /// Detects a rollback. If the log is known to lack the entry that a node has `seen`, returns when the loss began:
+    /// the timestamp of the last entry that can precede `seen`, or 0 if that entry is forgotten.
     pub(crate) fn lacks_since_ms(&self, seen: Position) -> Option<u64> {
         let at = self.0.partition_point(|applied| applied.index < seen.index);
         if self.0.get(at).is_some_and(|applied| *applied == seen || applied.index > seen.index) {

@@ -8,14 +8,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::ports::coordination::{Allocator, ClusterStatus, Condition, CoordinationError, Listed, MemberStatus};
 use crate::ports::error_chain::Chain;
 
-/// A command that changes nothing, because timelines only increase.
+/// A no-op command: it raises the stored Postgres timeline to at least 0.
 pub(crate) const NO_CHANGE: Command = Command::RaiseTimeline { timeline: 0 };
 
 /// How long the commit may take, on all members.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// See [`Allocator::tested_status`].
+/// Commits a no-op to reveal hung disks, and returns the group's status. See [`Allocator::tested_status`].
 pub(crate) async fn tested_status(
     group: &dyn Allocator,
     listed: &Listed,

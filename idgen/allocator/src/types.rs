@@ -28,7 +28,7 @@ pub struct Member {
     pub incarnation: String,
 }
 
-/// Stamped commands of one log entry, applied one after the other.
+/// The timestamped commands of one log entry, applied one after the other.
 ///
 /// This wrapper exists because openraft must be able to print entries. It prints only what is short and never secret.
 /// The commands are shared, because an entry is cloned for the log, for each follower and for applying it.
@@ -48,8 +48,8 @@ pub type Applied = Vec<Reply>;
 openraft::declare_raft_types!(
     /// The cluster's type parameters.
     ///
-    /// Leader IDs follow the Raft paper, with at most one leader per term. openraft's default allows several. Stamps
-    /// and the cluster's status rely on this, because they identify a leadership by its term alone.
+    /// Leader IDs follow the Raft paper, with at most one leader per term. openraft's default allows several.
+    /// Timestamps and the cluster's status rely on this, because they identify a leadership by its term alone.
     pub TypeConfig:
         D = Proposal,
         R = Applied,

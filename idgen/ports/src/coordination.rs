@@ -22,7 +22,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// received a response from an allocator.
     fn cluster_id(&self) -> Option<Arc<str>>;
 
-    /// The highest timeline of the database, as of the last response from an allocator. It is 0 if none is known.
+    /// The highest Postgres timeline (failover epoch), as of the last response from an allocator. It is 0 if none is
+    /// known.
     fn known_timeline(&self) -> u64 {
         0
     }
@@ -72,7 +73,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         namespace_in_status(self, name).await
     }
 
-    /// The pattern that covers this name, as known to the member that responds, whether the namespace exists or not.
+    /// The pattern, such as `tickets.*`, that matches this name, as known to the member that responds, whether the
+    /// namespace exists or not.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -80,7 +82,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         Ok(None)
     }
 
-    /// Exports the settings and floors that a new group needs to replace this group. Any single member can answer.
+    /// Exports each namespace's settings and next free counter, and whatever else a new group needs to replace this
+    /// group. Any single member can answer.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -131,22 +134,23 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     async fn change_members(&self, change: MemberChange) -> Result<(), MemberError>;
 }
 
-/// Which namespaces a status lists, with their shapes, pauses and recent grants.
+/// Selects the namespaces that a status report describes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Listed {
     /// Every namespace.
     All,
-    /// No namespace, and no holder.
+    /// Lists neither namespaces nor the processes that hold IDs.
     Nothing,
-    /// Some namespaces in the order of their names, and no holder.
+    /// One page of namespaces, sorted by name, without the processes that hold IDs.
     Page {
         /// The page starts at the first name that is `>= from`.
         from: String,
         /// The maximum number of namespaces on the page.
         count: usize,
     },
-    /// The namespaces that may refuse IDs: they are paused, used up or periodic.
+    /// The namespaces that may refuse IDs: they are paused, used up or periodic (with limited IDs per day, month or
+    /// year).
     Refusing,
 }
 
@@ -272,34 +276,34 @@ impl CoordinationError {
     }
 }
 
-/// The health of the members, and the pauses, shapes and patterns of namespaces, as one member knows them. It is empty
-/// if a member with an older version responds.
+/// Details beyond [`ClusterStatus`], as one member knows them: the members' health, and which namespaces are paused or
+/// of a special kind. It is empty if a member with an older version responds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Condition {
     /// For each running member, how far its clock is ahead of the majority's, in milliseconds.
     pub clock_offsets_ms: BTreeMap<u64, i64>,
-    /// How far the group's time is ahead of the majority's clocks, in milliseconds.
+    /// How far the Raft log's timestamps are ahead of the majority's clocks, in milliseconds.
     pub time_ahead_ms: u64,
     /// The members whose data may lack entries, and isn't trusted until they have caught up.
     pub recovering: BTreeSet<u64>,
     /// The members that run, but store no new log entries. Only the leader knows this.
     pub stuck: BTreeSet<u64>,
-    /// The namespaces that grant no IDs until an operator names their floor.
+    /// The namespaces that grant no IDs until an operator says at which ID they can safely continue.
     pub paused: BTreeSet<NamespaceName>,
     /// For each running member, the free space on the disk with its data.
     #[serde(default)]
     pub free_bytes: BTreeMap<u64, u64>,
-    /// The namespaces whose IDs aren't plain counters.
+    /// The namespaces whose IDs aren't plain counters, but begin with a date or are scrambled.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub shapes: BTreeMap<NamespaceName, Shape>,
-    /// The patterns of namespaces, sorted by prefix.
+    /// The patterns such as `tickets.*`, from which namespaces are created at their first use. Sorted by prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<PatternStatus>,
     /// The namespaces that never skip IDs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub compact: BTreeSet<NamespaceName>,
-    /// The prefixes of the patterns whose namespaces are compact: they never skip IDs.
+    /// The prefixes of the patterns, such as `tickets.*`, that create compact namespaces, which never skip IDs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub compact_patterns: BTreeSet<NamespaceName>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
@@ -311,7 +315,8 @@ impl Condition {
     /// Clocks that differ by more than this many milliseconds are wrong. The alerts have the same limit.
     pub const CLOCK_TOLERANCE_MS: u64 = stint_idgen::allocator::MAX_DRIFT.as_secs() * 1_000;
 
-    /// Adds to a namespace's status whether it is paused, its shape and its pattern. The scramble key is left out.
+    /// Adds to a namespace's status whether it is paused, its kind of IDs, and the pattern that its name matches. The
+    /// scramble key is left out.
     pub fn report(&self, status: NamespaceStatus) -> NamespaceReport {
         NamespaceReport {
             paused: self.paused.contains(&status.name),
@@ -323,7 +328,7 @@ impl Condition {
         }
     }
 
-    /// The pattern that covers this name.
+    /// The pattern, such as `tickets.*`, that matches this name.
     pub fn pattern_of(&self, name: &NamespaceName) -> Option<&PatternStatus> {
         self.patterns.iter().find(|pattern| pattern.covers(name))
     }
@@ -335,15 +340,15 @@ impl Condition {
 pub struct NamespaceReport {
     /// The namespace's settings and use.
     pub status: NamespaceStatus,
-    /// Whether the namespace grants no IDs until an operator sets its floor.
+    /// Whether the namespace grants no IDs until an operator says at which ID it can safely continue.
     pub paused: bool,
     /// What the namespace's IDs look like. `None` if they are plain counters.
     #[serde(default)]
     pub shape: Option<Shape>,
-    /// The secret of a scrambled namespace. Only [`Allocator::namespace`] returns it.
+    /// The key that encrypts a scrambled namespace's counters into IDs. Only [`Allocator::namespace`] returns it.
     #[serde(default)]
     pub key: Option<ScrambleKey>,
-    /// The prefix of the pattern that matches the namespace's name.
+    /// If the name matches a pattern such as `tickets.*`: its prefix, `tickets.`.
     #[serde(default)]
     pub pattern: Option<NamespaceName>,
     /// Whether the namespace never skips IDs. A restore pauses it instead.
@@ -373,7 +378,7 @@ pub struct GroupExport {
     pub cluster_id: String,
     /// The addresses of the exported group's members.
     pub members: Vec<String>,
-    /// The exported group's settings and floors.
+    /// The exported group's settings, and the next free counter of each namespace.
     pub state: Export,
 }
 
@@ -405,7 +410,8 @@ pub struct ClusterStatus {
     pub members: Vec<MemberStatus>,
     /// The number of leases of the pool `snowflake` that have neither been released nor expired.
     pub worker_leases: u64,
-    /// The number of contradictions found by the audit of the member that responded. Anything but 0 is a defect.
+    /// The number of violations, such as overlapping grants, found by the audit of the member that responded. Anything
+    /// but 0 is a defect.
     pub audit_violations: u64,
     /// The namespaces, sorted by name.
     pub namespaces: Vec<NamespaceStatus>,

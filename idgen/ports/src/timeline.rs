@@ -1,5 +1,5 @@
-//! The current timeline of the database. With it, nodes recognise an old primary that has returned, and don't write to
-//! it.
+//! The database's timeline: a number that Postgres raises at each failover. With it, nodes recognise an old primary
+//! that has returned, and don't write to it.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use stint_idgen::allocator::{Command, Reply};
 
 use super::coordination::{Allocator, CoordinationError};
 
-/// A register that all nodes share. It holds the highest timeline on which any of them has seen a primary.
+/// A register that all nodes share. It holds the highest Postgres timeline (failover epoch) on which any of them has
+/// seen a primary.
 #[async_trait]
 pub trait TimelineRegister: Send + Sync + std::fmt::Debug + 'static {
     /// Raises the register to `timeline`, unless it is already higher. Returns its new value.
@@ -22,14 +23,14 @@ pub trait TimelineRegister: Send + Sync + std::fmt::Debug + 'static {
         std::future::pending().await
     }
 
-    /// Whether nodes may write on a new timeline while the register is unreachable. This is for a register that can
-    /// lose its value anyway, such as one in a cache.
+    /// Whether nodes may write to a newly promoted Postgres primary while this register is unreachable. This is for a
+    /// register that can lose its value anyway, such as one in a cache.
     fn is_optional(&self) -> bool {
         false
     }
 }
 
-/// How often to poll the cached timeline that the allocators last reported. This causes no network traffic.
+/// How often to poll the cached Postgres timeline that the allocators last reported. This causes no network traffic.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The allocators answered with something other than a timeline.

@@ -31,7 +31,7 @@ pub(crate) const MAX_POSITIVE_LENGTH: u32 = 10;
 /// The length of the code of a negative key.
 pub(crate) const SNOWFLAKE_LENGTH: u32 = 11;
 
-/// The first key of each length; the last entry is one past the largest key.
+/// The first link key for each code length; the last entry is one past the largest key.
 const OFFSETS: [u64; MAX_POSITIVE_LENGTH as usize + 2] = {
     let mut offsets = [0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     let mut length = 1;
@@ -58,7 +58,7 @@ pub struct Key(NonZeroI64);
 #[error("{0} is not a link key")]
 pub struct NotAKey(pub i64);
 
-/// The position of a key in the layout.
+/// Where a link key lies in the key space, which decides the length of its code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyPlace {
     /// A positive key: the length of its code, and its position among the keys of that length.
@@ -92,7 +92,7 @@ impl Key {
         if id <= i64::MAX as u64 { Self::new(-id.cast_signed()) } else { None }
     }
 
-    /// The key at `position` among those of `length`. The caller must keep both within the layout.
+    /// The link key at `position` among those whose codes have `length` characters. Both must be in range.
     pub(crate) fn at(length: u32, position: u64) -> Self {
         debug_assert!((1..=MAX_POSITIVE_LENGTH).contains(&length) && position < power(length));
         let number = (OFFSETS[length as usize] + position).cast_signed();

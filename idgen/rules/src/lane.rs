@@ -9,15 +9,15 @@ use crate::key::{Key, KeyPlace, PERMUTED_LENGTHS};
 
 const LANES: u64 = 4;
 
-/// The part of the link keys that one source issues.
+/// A quarter of all link keys (the links' primary keys). Each ID source has its own, so sources never collide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Lane {
-    /// Keys from the allocators.
+    /// Link keys from the allocators.
     Raft = 0,
-    /// Keys that Redis counts. Postgres confirms each block.
+    /// Link keys from a counter in Redis. Postgres confirms each block.
     Redis = 1,
-    /// Keys that Postgres counts.
+    /// Link keys from a counter in Postgres.
     Postgres = 2,
     /// Not used by a source: holds the keys for additional and restored names of links.
     Reserved = 3,
@@ -27,7 +27,7 @@ impl Lane {
     /// All lanes, sorted by number.
     pub const ALL: [Self; 4] = [Self::Raft, Self::Redis, Self::Postgres, Self::Reserved];
 
-    /// The number of keys in a lane. Its counters are `0..CAPACITY`.
+    /// The number of link keys in a lane, that is, for one ID source. Its counters are `0..CAPACITY`.
     pub const CAPACITY: u64 = share(7) + share(8) + share(9) + share(10);
 
     /// The lane's number, as stored in the database.
@@ -40,7 +40,7 @@ impl Lane {
         Self::ALL.get(usize::from(number)).copied()
     }
 
-    /// The key at `counter` in the lane, starting with 0. `None` if the lane is exhausted.
+    /// The link key at index `counter` of this lane, from 0. `None` if the lane has no more keys.
     pub fn key(self, counter: u64) -> Option<Key> {
         let mut rest = counter;
         for length in PERMUTED_LENGTHS {
@@ -52,7 +52,8 @@ impl Lane {
         None
     }
 
-    /// The lane and counter of `key`. `None` if it is in no lane, because it is short or a Snowflake ID.
+    /// Finds the lane (an ID source's range) of a link key, and the key's index in it. `None` for Snowflake IDs and for
+    /// codes below 7 characters.
     pub fn locate(key: Key) -> Option<(Self, u64)> {
         let KeyPlace::Positive { length, position } = key.place() else { return None };
         if !PERMUTED_LENGTHS.contains(&length) {
@@ -71,7 +72,7 @@ impl Lane {
     }
 }
 
-/// The number of keys that a lane has among the codes of `length`.
+/// How many codes with `length` characters each of the four lanes has.
 const fn share(length: u32) -> u64 {
     power(length) / LANES
 }

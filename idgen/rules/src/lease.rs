@@ -1,4 +1,5 @@
-//! A worker lease as its holder sees it: for which timestamps it can create IDs, and when to renew it.
+//! The lease of a Snowflake worker ID, as the node that holds it sees it: for which timestamps it can create IDs, and
+//! when to renew it.
 //!
 //! Only [`WorkerWindow::accepts`] is needed for uniqueness. It allows an ID only if the timestamp *in the ID* lies
 //! within the lease's window, so two holders of a worker ID never create the same ID, whatever their clocks say. In

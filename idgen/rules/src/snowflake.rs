@@ -6,9 +6,9 @@
 //! | 10 | the worker ID |
 //! | 12 | a sequence number within the millisecond |
 //!
-//! The crate has 42 bits for the timestamp. Stint stores the ID as a negative `i64` key, so the highest bit must be
-//! zero. The 41 bits last until 2087-09-07. After that, [`decode`] returns `None` and no IDs can be issued. This layout
-//! can never change, because stored keys depend on it. Only the IDs for services can have another [`Epoch`].
+//! `snowflake-rs` has 42 bits for the timestamp. Stint stores the ID as a negative `i64` key, so the highest bit must
+//! be zero. The 41 bits last until 2087-09-07. After that, [`decode`] returns `None` and no IDs can be issued. This
+//! layout can never change, because stored keys depend on it. Only the IDs for services can have another [`Epoch`].
 
 mod epoch;
 mod range;
@@ -33,13 +33,13 @@ pub const WORKER_BITS: u32 = 10;
 /// The number of bits for the sequence number.
 pub const SEQUENCE_BITS: u32 = 12;
 
-/// The number of worker IDs, which start with 0. The crate doesn't check them: worker ID 1,024 would change the
+/// The number of worker IDs, which start with 0. `snowflake-rs` doesn't check them: worker ID 1,024 would change the
 /// timestamp.
 pub const WORKERS: u16 = 1 << WORKER_BITS;
 
-/// The maximum number of IDs to create with one worker ID in one millisecond. The sequence number allows 4,096. If the
-/// crate is asked for more, it holds its lock and spins until the clock moves on, which can take long if the clock was
-/// set back.
+/// The maximum number of IDs to create with one worker ID in one millisecond. The sequence number allows 4,096. If
+/// `snowflake-rs` is asked for more, it holds its lock and spins until the clock moves on, which can take long if the
+/// clock was set back.
 pub const MAX_PER_MS: u32 = 4_000;
 
 /// One past the last Unix millisecond that an ID can contain.
@@ -151,7 +151,8 @@ mod tests {
         Snowflake { timestamp_ms, worker: WorkerId::new(worker).unwrap(), sequence }
     }
 
-    /// The expected value was computed with the crate's formula, `(ms - epoch) << 22 | worker << 12 | sequence`.
+    /// The expected value was computed with the formula of `snowflake-rs`, `(ms - epoch) << 22 | worker << 12 |
+    /// sequence`.
     #[test]
     fn the_layout_is_pinned() {
         for (id, parts) in [

@@ -42,8 +42,8 @@ pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
     Ok(())
 }
 
-/// Checks that exactly one row reused a link: the first or the last, which have the same URL. The ledger checks that
-/// both got the same code.
+/// Checks that exactly one row reused a link: the first or the last, which have the same URL. `Run::note_bulk` checks
+/// that both got the same code.
 fn one_of_two_is_new(rows: Vec<Row>) -> Result<Vec<Row>, Fault> {
     let reused = rows.iter().filter(|row| row.outcome == Outcome::Reused).count();
     let at_ends = [rows.first(), rows.last()].into_iter().flatten();

@@ -14,7 +14,7 @@ use crate::verify::counts::Count;
 /// What the servers may have counted if the answer to following a link is lost.
 const POSSIBLE_COUNTS: &[(Count, u64)] = &[(Count::Followed, 1)];
 
-/// Follows a link through the user's target. Popular links are chosen more often.
+/// Follows a link through this user's server. Popular links are chosen more often.
 pub(super) async fn follow(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let session = session(user);
     let base = &run.targets[session.target];
@@ -24,7 +24,7 @@ pub(super) async fn follow(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
     }
 }
 
-/// Follows a link through the target at `base`.
+/// Follows a link through the server at `base`.
 pub(super) async fn send(run: &Run, user: &mut GooseUser, base: &str, link: &Link) -> TransactionResult {
     exchange(run, user, call(run, run.api.follow(base, &link.code)), |reply| run.note_redirect(link, reply)).await
 }

@@ -11,7 +11,7 @@ use crate::run::Run;
 use crate::verify::counts::Count;
 use crate::wire::IdForm;
 
-/// The most IDs in one draw.
+/// The most IDs in one request.
 const MOST: u64 = 500;
 
 /// Requests IDs, alternating between a single ID and a random number of up to [`MOST`].

@@ -1,4 +1,4 @@
-//! Creates links and follows many more. Each new link is followed next, through another target, which must know it
+//! Creates links and follows many more. Each new link is followed next, through another server, which must know it
 //! already.
 
 use std::sync::Arc;

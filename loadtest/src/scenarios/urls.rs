@@ -1,4 +1,4 @@
-//! Creates a link for every URL of a file through one target, and follows it once through another.
+//! Creates a link for every URL of a file through one server, and follows it once through another.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,7 +15,7 @@ use crate::verify::ledger::LinkKind;
 /// The pause before checking again whether the other users have finished.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Handles lines until none are left. The last user to finish ends the run.
+/// Shortens and follows the URLs of the file until none are left. The last user to finish ends the run.
 pub(super) async fn all(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let target = session(user).target;
     while !is_killswitch_triggered() {

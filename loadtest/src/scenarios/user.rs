@@ -33,7 +33,7 @@ pub(super) struct Session {
     pub(super) finished: bool,
 }
 
-/// Starts a user: chooses its target, and waits until all users can begin.
+/// Starts a user: chooses its server, and waits until all users can begin.
 pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     user.client = run.api.client.clone();
     let number = run.next_user();

@@ -100,7 +100,7 @@ pub(crate) fn redirected(link: &Link, status: u16, reply: &Reply) -> Result<(), 
     Ok(())
 }
 
-/// The total in the statistics of a link.
+/// Reads the total number of clicks from a response with a link's statistics.
 pub(crate) fn clicks(reply: &Reply) -> Result<u64, Fault> {
     #[derive(Deserialize)]
     struct Statistics {
@@ -145,7 +145,7 @@ fn row(at: usize, answer: RowAnswer) -> Result<Row, Fault> {
     }
 }
 
-/// Checks that a draw has returned exactly `count` IDs, and returns them as ascending ranges.
+/// Checks that a request for IDs has returned exactly `count` IDs, and returns them as ascending ranges.
 pub(crate) fn drawn(count: u64, form: IdForm, reply: &Reply) -> Result<Vec<Range<u64>>, Fault> {
     if reply.status != 200 {
         return Err(reply.wrong_status("200"));

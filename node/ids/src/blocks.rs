@@ -33,7 +33,7 @@ use stint_redis::server::RedisServer;
 /// How long one attempt to get a block may take. A block that arrives later is never used.
 const TAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Issues keys from the blocks of one lane.
+/// Issues link keys (the links' primary keys) from blocks that a counter in Redis or Postgres hands out.
 #[derive(Debug)]
 pub struct LaneKeys {
     lane: Lane,
@@ -46,7 +46,7 @@ pub struct LaneKeys {
 pub struct LaneParts {
     /// How large blocks are, and how long to wait for them.
     pub options: BlockOptions,
-    /// The primary's timeline. When it changes, reserved IDs are discarded.
+    /// The Postgres primary's timeline, which changes at a failover. Reserved IDs are then discarded.
     pub timelines: watch::Receiver<Option<u32>>,
     pub registry: Registry,
     /// The clock, to measure rates.
@@ -55,7 +55,7 @@ pub struct LaneParts {
     pub spawn: Arc<dyn Spawn>,
 }
 
-/// Wraps a block source: adds a timeout, and cuts blocks off at the end of the lane's key range.
+/// Wraps a block source: adds a timeout, and cuts blocks off at the end of the source's range of link keys.
 #[derive(Debug)]
 struct LaneSource {
     lane: Lane,
@@ -64,16 +64,16 @@ struct LaneSource {
 }
 
 impl LaneKeys {
-    /// Issues keys from a counter in Redis, whose Redis key contains `deployment`. `store` holds the lane's high-water
-    /// mark. The lane should already be claimed (`stint_service::fence::claim_block_lane`). Otherwise, the first
-    /// request for a block claims it.
+    /// Issues link keys from a counter in Redis, whose name contains `deployment`. `store` records how far Redis' lane
+    /// (range of link keys) is used. The lane should already be claimed (`stint_service::fence::claim_block_lane`).
+    /// Otherwise, the first request for a block claims it.
     pub fn redis(server: RedisServer, store: Arc<dyn BlockStore>, deployment: &str, parts: LaneParts) -> Self {
         let metrics = IdMetrics::new(&parts.registry, REDIS_SOURCE);
         let source = RedisBlocks::new(server, store, deployment, metrics.clone());
         Self::start(Lane::Redis, Box::new(source), metrics, parts)
     }
 
-    /// Issues keys from a counter in Postgres. If the lane isn't claimed yet, the first request for a block claims it.
+    /// Issues link keys from a counter in Postgres. The first request for a block creates the counter's row if needed.
     pub fn postgres(store: Arc<dyn BlockStore>, parts: LaneParts) -> Self {
         let metrics = IdMetrics::new(&parts.registry, POSTGRES_SOURCE);
         Self::start(Lane::Postgres, Box::new(PostgresBlocks::new(store)), metrics, parts)
@@ -93,7 +93,7 @@ impl LaneKeys {
         Self { lane, supply, metrics }
     }
 
-    /// Checks that the node has reserved keys left. The error is a message for operators.
+    /// Checks that the node has reserved link keys left. The error is a message for operators.
     pub fn readiness(&self) -> Result<(), String> {
         self.supply.readiness()
     }

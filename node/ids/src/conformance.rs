@@ -33,7 +33,7 @@ trait Rig: Send + Sync + Sized {
     /// Starts another node on this backend.
     fn node(&self) -> Node;
 
-    /// Whether a key belongs to the source.
+    /// Whether a link key lies in the range of the ID source under test.
     fn owns(key: Key) -> bool;
 
     /// Makes the source's servers unavailable.
@@ -53,7 +53,7 @@ struct Node {
 }
 
 impl Node {
-    /// Draws a key, with retries until `DEADLINE`.
+    /// Takes a link key, with retries until `DEADLINE`.
     async fn draw(&self) -> Key {
         draw(&*self.keys).await
     }

@@ -22,13 +22,13 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// How often a failed source is tested by drawing a key. That key is not used.
+/// How often a failed ID source is probed by taking a link key. That key is not used.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A source, and its name in metrics and logs.
 pub type NamedSource = (&'static str, Arc<dyn KeySource>);
 
-/// Sources in order of preference.
+/// Issues link keys from the first ID source that works, in order of preference.
 #[derive(Debug)]
 pub struct FallbackKeys {
     list: Arc<List>,
@@ -111,8 +111,8 @@ impl List {
 
 #[async_trait]
 impl KeySource for FallbackKeys {
-    /// Permanent errors (another source uses the lane, or the lane is used up) are returned to the caller, because an
-    /// operator must fix them.
+    /// Permanent errors (the source's range of link keys is used up, or belongs to another source) are returned to the
+    /// caller, because an operator must fix them.
     async fn next_key(&self) -> Result<Key, IdError> {
         let mut source = self.list.active.load(Ordering::Acquire);
         let mut first = None;

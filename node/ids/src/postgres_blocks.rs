@@ -1,4 +1,5 @@
-//! Takes blocks of link keys from a counter in Postgres. The lane's row is both the counter and the high-water mark.
+//! Takes blocks of link keys from a counter in Postgres. One row of the table `lanes` is both the counter and the
+//! record of how far the keys are used.
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ impl BlockSource for PostgresBlocks {
         if let Some(block) = self.store.take_block(Lane::Postgres, POSTGRES_SOURCE, want).await? {
             return Ok(block);
         }
-        // Either the lane isn't claimed yet, or another source has claimed it.
+        // No block: the counter's row doesn't exist yet, or belongs to another ID source.
         let known = self.store.claim_lane(Lane::Postgres, POSTGRES_SOURCE).await?;
         let block = match known.source.as_str() {
             POSTGRES_SOURCE => self.store.take_block(Lane::Postgres, POSTGRES_SOURCE, want).await?,

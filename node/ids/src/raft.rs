@@ -48,11 +48,11 @@ pub struct RaftIdOptions {
     pub min_links_block: u64,
     /// The largest block to request, in IDs.
     pub max_block: u64,
-    /// How long a draw waits for a block before it fails.
+    /// How long a request for IDs waits for a block before it fails.
     pub patience: Duration,
 }
 
-/// What all pools of this process share.
+/// The dependencies that all namespaces on this node share.
 #[derive(Debug)]
 struct Context {
     allocator: Arc<dyn Allocator>,
@@ -77,7 +77,8 @@ pub struct RaftIds {
 
 impl RaftIds {
     /// Gets IDs from `allocator`, and records blocks of link keys in `fence`. Before this, the namespace `links` must
-    /// exist, and the lane must have been checked (`stint_service::fence`). Without `fence`, there are no link keys.
+    /// exist, and the allocators must have been checked against the database for lost data (`stint_service::fence`).
+    /// Without `fence`, there are no link keys.
     pub fn start(
         allocator: Arc<dyn Allocator>,
         fence: Option<Arc<dyn FenceStore>>,
@@ -122,7 +123,7 @@ impl RaftIds {
         supplies().find(|supply| supply.lacks_ids()).map_or(Ok(()), |lacking| lacking.readiness())
     }
 
-    /// The pool of a namespace. It is started at the first use.
+    /// This node's supply of IDs for a namespace. It is started at the first use.
     async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
         if let Some(pool) = self.others.read().get(namespace) {
             return Ok(Arc::clone(pool));
@@ -157,7 +158,7 @@ const fn is_lost(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::UnknownNamespace(_) | Refusal::OtherShape(_))
 }
 
-/// The settings of the built-in namespace `links`. Its IDs number the link keys in the allocators' lane, from 0.
+/// The settings of the built-in namespace `links`. Its IDs number the link keys that the allocators hand out, from 0.
 pub fn links_spec() -> NamespaceSpec {
     NamespaceSpec::contiguous(0, Lane::CAPACITY, MAX_BLOCK)
 }

@@ -1,9 +1,9 @@
-//! Blocks that Redis counts and the database confirms.
+//! Takes blocks of link keys from a counter in Redis, and confirms each block in the database.
 //!
 //! Redis can lose its count: after FLUSHALL, a restart without persistence, the promotion of an outdated replica, the
 //! restore of an old snapshot, or a change of server. So its count is only a guess at the next free ID. A block is used
-//! only if the primary could raise the lane's mark from the block's start, or from below it, to the block's end.
-//! Otherwise the block is skipped and the count in Redis is corrected.
+//! only if the primary could raise its high-water mark of used keys from the block's start, or from below it, to the
+//! block's end. Otherwise the block is skipped and the count in Redis is corrected.
 
 #[cfg(test)]
 mod tests;
@@ -26,8 +26,8 @@ use stint_redis::server::RedisServer;
 const ATTEMPTS: u32 = 8;
 
 /// Resets the Redis counter to the database's high-water mark, unless the counter is an integer between the mark and
-/// the lane's end. Values are compared as text, because Lua's numbers can't hold them exactly. The counter has no TTL,
-/// so that `volatile-*` policies don't evict it.
+/// the end of Redis' range of link keys. Values are compared as text, because Lua's numbers can't hold them exactly.
+/// The counter has no TTL, so that `volatile-*` policies don't evict it.
 const CORRECT_COUNTER: &str = r"
 local function below(a, b) return #a < #b or (#a == #b and a < b) end
 local mark, last = ARGV[1], ARGV[2]
@@ -47,8 +47,8 @@ pub(super) struct RedisBlocks {
     counter: String,
     correct_counter: Script,
     metrics: IdMetrics,
-    /// The lane's high-water mark as last seen; the database may have a higher value. `None` until the lane is known to
-    /// belong to Redis.
+    /// How far Redis' range of link keys is used, as last seen in the database, which may be further by now. `None`
+    /// until the range is known to belong to Redis.
     mark: Option<u64>,
 }
 
@@ -72,8 +72,8 @@ impl RedisBlocks {
         Ok(known.mark)
     }
 
-    /// Gets the next `want` IDs from the counter in Redis. Returns `None` if the counter isn't a valid number of this
-    /// lane.
+    /// Gets the next `want` IDs from the counter in Redis. Returns `None` if the counter isn't a number within Redis'
+    /// range of link keys.
     async fn count(&self, want: u64) -> Result<Option<IdRange>, NoBlock> {
         let mut connection = self.server.connection().await.map_err(redis_failed)?;
         let answer: Result<i64, RedisError> =
@@ -91,7 +91,8 @@ impl RedisBlocks {
         }
     }
 
-    /// Raises the counter in Redis to the mark if it is behind. Returns whether it was changed.
+    /// Raises the counter in Redis to `mark`, the database's count of used link keys, if it is behind. Returns whether
+    /// it was changed.
     async fn correct_counter(&self, mark: u64) -> Result<bool, NoBlock> {
         let mut connection = self.server.connection().await.map_err(redis_failed)?;
         let mut script = self.correct_counter.key(self.key().await?);
@@ -105,8 +106,8 @@ impl RedisBlocks {
         }
     }
 
-    /// Called when a block was refused. Either a faster node has recorded a higher block, which is harmless, or Redis
-    /// has lost its count, which is corrected here.
+    /// Called when the database has refused a block. Either a faster node has recorded a higher block, which is
+    /// harmless, or Redis has lost its count, which is corrected here.
     async fn recover(&mut self, refused: Option<IdRange>) -> Result<u64, NoBlock> {
         let mark = self.read_mark().await?;
         if self.correct_counter(mark).await? {

@@ -50,7 +50,7 @@ pub struct SnowflakeOptions {
     /// How long a worker lease lasts, 10 s to 1 h. An outage of the allocators shorter than half a lease goes
     /// unnoticed.
     pub lease: Duration,
-    /// How long a draw waits for a lease before it fails.
+    /// How long a request for IDs waits for the lease of a worker ID before it fails.
     pub patience: Duration,
 }
 
@@ -76,7 +76,7 @@ struct Shared {
     changes: watch::Sender<()>,
     /// Wakes the lease task when a caller has found that the lease has expired.
     wake: Notify,
-    /// Lets draws fail immediately while no lease is available.
+    /// Lets requests for IDs fail immediately while no worker ID can be leased.
     breaker: Breaker,
     had_lease: AtomicBool,
 }
@@ -93,7 +93,7 @@ enum LeaseState {
 enum Purpose {
     /// Link keys, which always have the default epoch, so that their codes keep their length and order.
     Links,
-    /// IDs for services, which have the cluster's epoch.
+    /// IDs that clients request. They use the cluster's configurable epoch.
     Services,
 }
 
@@ -221,8 +221,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Counts a number that was discarded, or wakes the lease task if the lease has expired. Returns the reason for
-    /// callers.
+    /// Handles a failure to generate an ID: counts a discarded ID in the metrics, or wakes the lease task if the lease
+    /// has expired. Returns the error for callers.
     fn record_unavailability(&self, why: NotMade) -> Unavailability {
         match why {
             NotMade::Discarded(what) => self.metrics.count_discarded(what),
@@ -286,7 +286,7 @@ impl Unavailability {
         matches!(self, Self::Unavailable(NotLeased | LeaseOver | NoWorkerFree { .. }))
     }
 
-    /// Whether this wait counts as a stall. Waiting for the next millisecond is normal.
+    /// Whether this wait counts in the metric of stalled requests. Waiting for the next millisecond is normal.
     const fn is_stall(&self) -> bool {
         !matches!(self, Self::Unavailable(SnowflakeError::ClockStopped))
     }

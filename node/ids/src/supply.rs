@@ -41,7 +41,7 @@ pub struct BlockOptions {
     pub min_block: u64,
     /// The largest block to request, in IDs.
     pub max_block: u64,
-    /// How long a draw waits for a block before it fails.
+    /// How long a request for IDs waits for a block before it fails.
     pub patience: Duration,
 }
 
@@ -59,8 +59,8 @@ pub(super) trait BlockSource: Send + Debug + 'static {
         block.len() < wanted
     }
 
-    /// Whether a node may have thousands of sources like this, as with namespaces from a pattern. If so, the source
-    /// gets no headroom gauge, and its refill task doesn't poll while idle.
+    /// Whether a node may have thousands of sources like this, such as a namespace for each tenant. If so, the source
+    /// gets no gauge for how long its IDs last, and its refill task doesn't poll while idle.
     fn is_one_of_many(&self) -> bool {
         false
     }
@@ -114,7 +114,7 @@ pub(super) struct Supply {
     leftovers: Leftovers,
     options: BlockOptions,
     metrics: IdMetrics,
-    /// See [`BlockSource::is_one_of_many`].
+    /// Whether the node may have thousands of namespaces like this: see [`BlockSource::is_one_of_many`].
     is_one_of_many: bool,
     /// Wakes the refill task.
     refill: Notify,
@@ -128,9 +128,10 @@ pub(super) struct Supply {
     reopened: Notify,
     /// Whether the source had no IDs left after its last answer.
     is_source_empty: AtomicBool,
-    /// How often the source has throttled a request for a block. Draws don't time out while this number rises.
+    /// How often the source has throttled a request for a block. Waiting requests don't time out while this number
+    /// rises.
     held_back: AtomicU64,
-    /// Lets draws fail immediately while no block arrives.
+    /// Lets requests for IDs fail immediately while no block arrives.
     breaker: Breaker,
 }
 
@@ -162,7 +163,7 @@ impl From<Ended> for IdError {
 
 impl Supply {
     /// Creates an empty pool and a task that keeps it filled from `source` until the node stops. `namespace` is the
-    /// name in metrics and logs. When `timeline_watch` reports a new timeline, the existing blocks are discarded.
+    /// name in metrics and logs. When `timeline_watch` reports a database failover, the existing blocks are discarded.
     pub(super) fn start(
         namespace: NamespaceName,
         source: Box<dyn BlockSource>,
@@ -256,7 +257,7 @@ impl Supply {
         Err(self.arrivals.borrow().refusal.clone().map_or(IdError::Stalled { waited: patience }, IdError::Fence))
     }
 
-    /// Remembers whether the database refused the last block, so that draws that give up can say so.
+    /// Remembers whether the database refused the last block, so that requests that time out can report why.
     fn note_refusal(&self, taken: &Result<IdRange, NoBlock>) {
         let refusal = match taken {
             Err(NoBlock::Fence(error @ StoreError::Refused { .. })) => Some(error.clone()),

@@ -1,4 +1,4 @@
-//! Any bytes as each of the messages between allocators, holders and operators.
+//! Fuzzes the decoders of all messages between allocators, nodes and operators with arbitrary bytes.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| stint_allocator::fuzz::decode_rpc(bytes));

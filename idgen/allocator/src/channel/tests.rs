@@ -13,7 +13,7 @@ use super::super::transport::TcpDialer;
 use super::*;
 
 const DEADLINE: Duration = Duration::from_secs(10);
-/// The number of calls that must arrive before the server answers any that says `together`.
+/// A call with the body `together` is answered only once this many such calls have arrived.
 const TOGETHER: usize = 100;
 const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
@@ -21,7 +21,8 @@ struct Server {
     /// How many connections were accepted.
     accepted: AtomicUsize,
     together: Barrier,
-    /// Notified when a call that says `never` arrives, and when the server stops working on it.
+    /// Notified when a call with the body `never` (which gets no answer) arrives, and when the server stops working on
+    /// it.
     began: Notify,
     ended: Notify,
     /// Closes all connections.

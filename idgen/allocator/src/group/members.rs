@@ -54,8 +54,7 @@ impl Group {
         }
     }
 
-    /// Whether the data directory may belong to a member: either the membership doesn't know its number, or the
-    /// membership has this very directory under that number.
+    /// Whether the sender may be a member: its node ID is either unknown, or registered with the same data directory.
     pub(crate) fn may_be_member(&self, sender: &Incarnation) -> bool {
         self.state.read(|replica| {
             let known = replica.membership.membership().get_node(&sender.node_id);
@@ -161,7 +160,7 @@ impl Group {
         Err(refused(format!("node {to} did not take over within {} s", within.as_secs())))
     }
 
-    /// Records permanently which data directory each number was given to, so that no number is given twice.
+    /// Records permanently which data directory has each node ID, so that no node ID is reused.
     async fn admit_all(&self) -> Result<(), MemberError> {
         let members: BTreeMap<NodeId, String> = self.state.read(|replica| {
             replica.membership.nodes().map(|(&node_id, member)| (node_id, member.incarnation.clone())).collect()

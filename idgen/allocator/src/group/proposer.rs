@@ -58,7 +58,7 @@ pub(super) struct Proposer {
     first_leader: OnceLock<u64>,
     /// Whether the data is known to be an older copy.
     restored: bool,
-    /// Set while the whole group restores from copies: a term that is later than all entries in the copies.
+    /// Set while all members recover from incomplete data, such as backups: a Raft term above all terms in that data.
     restoring_since: Mutex<Option<u64>>,
     survey: Arc<Survey>,
     clock: Arc<dyn Clock>,
@@ -268,9 +268,9 @@ impl Proposer {
         Ok(held_back.into_iter().filter_map(|reply| reply.or_else(|| replies.next())).collect())
     }
 
-    /// After a loss of log entries, rewrites creations as [`Command::Create`], which pauses a namespace that can't skip
-    /// the lost IDs. This protects nodes of all versions. Without a loss, or while a member is too old, uses the older
-    /// commands, so that all members can read the log.
+    /// After a loss of log entries, rewrites commands that create namespaces as [`Command::Create`], even if an older
+    /// node sent them. That command pauses a namespace that can't skip the IDs it may have issued before the loss.
+    /// Without a loss, or while a member is too old, uses the older commands, so that all members can read the log.
     fn guard_creations(&self, commands: &mut [Command]) {
         let mut follows_loss = false;
         for command in commands {
@@ -283,7 +283,7 @@ impl Proposer {
         }
     }
 
-    /// Removes the commands that would grant more IDs than a restore skips. Returns the reply to each command that was
+    /// Removes the commands that exceed the rate limit for IDs ([`Pace`]). Returns the reply to each command that was
     /// removed, and `None` for each other one.
     fn hold_back(&self, term: u64, commands: &mut Vec<Command>) -> Vec<Option<Reply>> {
         let (now, mut replies) = (self.clock.monotonic(), Vec::with_capacity(commands.len()));
@@ -308,7 +308,8 @@ impl Proposer {
         self.first_leader.get_or_init(|| term);
     }
 
-    /// Makes the leader skip IDs as for a restore before the first command after `term`. `None` cancels this.
+    /// Makes the leader skip IDs, as after a restore from backup, before its first command in a term above `term`.
+    /// `None` cancels this.
     pub(super) fn restore_after(&self, term: Option<u64>) {
         *self.restoring_since.lock() = term;
     }
@@ -330,8 +331,8 @@ impl Proposer {
             Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
             Loss::Copy | Loss::Unknown => Loss::Unknown,
         };
-        // A skip can't wait for a member that is down. If that member runs an older version, it needs an upgrade to
-        // catch up.
+        // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
+        // down: if that member runs an older version, it needs an upgrade to catch up.
         match (self.survey.knows_older_than(Command::Recover(loss).entry_version()), loss) {
             (false, _) => Command::Recover(loss),
             (true, Loss::Copy) => Command::Restore,
@@ -356,7 +357,7 @@ impl Proposer {
         let stamped = commands.into_iter().map(|command| Stamped { at_ms, command }).collect();
         let began = self.clock.monotonic();
         let (responder, reply) = ProgressResponder::complete_only();
-        // The entry is appended in this term or not at all, because a stamp is valid only in its own term.
+        // The entry is appended in this term or not at all, because its timestamp is valid only in its own term.
         let write =
             self.raft.write(Proposal(Arc::new(stamped))).with_leader(CommittedLeaderId::new(term)).responder(responder);
         if write.await.is_err() {
@@ -388,7 +389,7 @@ impl Proposer {
         let leads = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
         let term = metrics.current_term;
         // A leader's term begins with an entry of its own. Until that is applied, the clock in the state may be behind
-        // the stamps of an earlier leader.
+        // the timestamps of an earlier leader.
         let applied = || self.state.read(|replica| replica.last_applied.as_ref().map(|id| id.leader_id.term));
         (leads && applied() == Some(term)).then_some(term)
     }

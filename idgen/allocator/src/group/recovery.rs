@@ -106,14 +106,15 @@ impl Group {
         Ok(())
     }
 
-    /// Whether so many voters are in `Standing::Waiting` that the remaining voters aren't a majority.
+    /// Whether so many voters stay out of Raft, because their data may be incomplete, that the remaining voters aren't
+    /// a majority.
     fn too_many_wait(&self, answers: &Answers) -> bool {
         let waits = |voter: &&NodeId| matches!(standing_of(answers, **voter), Some(Standing::Waiting { .. }));
         self.voter_sets().iter().any(|voters| voters.iter().filter(waits).count() >= voters.len().div_ceil(2))
     }
 
     /// The end of the most complete log among the voters, with a new term. `None` unless all voters treat their data as
-    /// a copy.
+    /// possibly incomplete.
     fn best_copy(&self, own: LogEnd, answers: &Answers) -> Option<LogEnd> {
         let (mut best, mut others) = (own, self.voters());
         others.take(&self.identity.node_id)?;

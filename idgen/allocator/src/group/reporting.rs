@@ -30,8 +30,8 @@ impl Group {
 
     /// Updates the metrics of all namespaces, a few at a time, so that commands don't wait for all of them.
     ///
-    /// The namespaces of a pattern share the gauge of its prefix: the highest of their values, or the used fraction of
-    /// its `max_namespaces`.
+    /// All namespaces that match a pattern such as `tickets.*` share one gauge. It shows the fullest namespace, or the
+    /// used fraction of the pattern's `max_namespaces` if that is higher.
     async fn report_namespaces(&self, metrics: &MemberMetrics) {
         let mut highest: BTreeMap<_, _> = self
             .state
@@ -55,7 +55,7 @@ impl Group {
         }
     }
 
-    /// Updates the metrics of the pools; never returns.
+    /// Updates the metrics of the pools of Snowflake worker IDs; never returns.
     pub async fn report_pools(&self, metrics: &PoolMetrics) {
         let mut ticks = interval(REPORT_INTERVAL);
         loop {

@@ -24,7 +24,8 @@ pub(crate) struct OtherHistory {
 }
 
 impl Group {
-    /// As the leader, makes sure that the log has the entry which a node has `seen`, or that its IDs are skipped.
+    /// As the leader, checks that the log still has the entry that a node has `seen`. If a rollback has lost it, skips
+    /// all IDs that the lost entries may have granted.
     pub(crate) async fn catch_up_with(&self, seen: Option<Position>) -> Result<(), CoordinationError> {
         let Some(seen) = seen.filter(|seen| self.lost_since_ms(*seen).is_some()) else { return Ok(()) };
         let mut skipped_to_ms = self.skipped_to_ms.lock().await;

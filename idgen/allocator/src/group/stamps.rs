@@ -19,7 +19,7 @@ const STEADY_FOR: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Stamps {
     clock: Arc<dyn Clock>,
-    /// The last term in which this member led, and its stamper.
+    /// The last term in which this member led, and the generator of that term's timestamps.
     current: Mutex<Option<(u64, Stamper)>>,
     /// Since when the clocks have agreed without a jump, as the majority's Unix time and as monotonic time.
     steady_since: Mutex<Option<(u64, Duration)>>,
@@ -38,7 +38,8 @@ impl Stamps {
         }
     }
 
-    /// Records the majority's time. Returns whether it has been steady for so long that timestamps may jump to it.
+    /// Records the time that most members' clocks show. Returns whether they have agreed for [`STEADY_FOR`] without a
+    /// jump, so that log timestamps may catch up with them in one step.
     pub(super) fn observe(&self, time: Option<MajorityTime>) -> bool {
         let (now, mut steady) = (self.clock.monotonic(), self.steady_since.lock());
         *steady = time.filter(|time| time.is_agreed).map(|time| {
@@ -51,7 +52,7 @@ impl Stamps {
         steady.is_some_and(|(_, since)| now >= since + STEADY_FOR)
     }
 
-    /// The next timestamp of `term`. `last_ms` is the state's clock.
+    /// The timestamp for the next log entry of `term`. `last_ms` is the highest timestamp applied so far.
     pub(super) fn next(&self, term: u64, time: MajorityTime, last_ms: u64) -> u64 {
         let mut current = self.current.lock();
         let known = current.take().filter(|(of_term, _)| *of_term == term).map(|(_, stamper)| stamper);
@@ -78,12 +79,12 @@ impl Stamps {
         at_ms
     }
 
-    /// Drops the stamper, so that the next timestamp is chosen as at the start of a term.
+    /// Forgets this term's earlier timestamps, so that the next timestamp is chosen as at the start of a term.
     pub(super) fn reset(&self) {
         *self.current.lock() = None;
     }
 
-    /// How many timestamps didn't follow a wall clock that was ahead.
+    /// How many log entries got an earlier timestamp than a wall clock showed, because that clock had jumped ahead.
     pub(super) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }

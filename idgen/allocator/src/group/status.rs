@@ -28,7 +28,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of processes that the status lists.
 const LISTED_HOLDERS: usize = 100;
 
-/// Finds the period of a periodic namespace that contains a Unix millisecond.
+/// Finds the day, month or year that contains a Unix millisecond, for a namespace whose IDs begin with the date.
 pub type Calendar = fn(&Periodic, u64) -> Option<Period>;
 
 /// The answer to a request for the status.
@@ -63,8 +63,9 @@ impl Group {
         self.leader().filter(|leader| *leader != self.identity.node_id || !self.proposer.is_stuck())
     }
 
-    /// Sets the calendar, so that reports show a periodic namespace as resumed once a new period has begun. The state
-    /// knows no time zones, so it ends the pause only with the next request for IDs.
+    /// Sets the function that finds the current day, month or year. A paused namespace whose IDs begin with the date
+    /// resumes in the next such period. Reports need the function to show this at once: the state machine knows no time
+    /// zones, so it ends the pause only with the next request for IDs.
     pub fn use_calendar(&self, calendar: Calendar) {
         self.calendar.get_or_init(|| calendar);
     }
@@ -92,7 +93,7 @@ impl Group {
         })
     }
 
-    /// The pattern that covers a name, as this member knows it.
+    /// The namespace pattern, such as `tickets.*`, that matches `name`, as this member knows it.
     pub(crate) fn pattern_status(&self, name: &NamespaceName) -> Option<PatternStatus> {
         self.state.read(|replica| replica.state.pattern_of(name))
     }
@@ -126,8 +127,8 @@ impl Group {
         serde_json::to_vec(&answer).expect("a value in memory always has a JSON form").into()
     }
 
-    /// The status with these namespaces, as this member knows it. Adds their shapes and pauses, and the patterns, to
-    /// `condition`.
+    /// Builds the status with the `listed` namespaces, as this member knows it. Adds to `condition` their kinds of IDs,
+    /// which of them are paused, and all patterns such as `tickets.*`.
     pub(super) fn listing(&self, listed: &Listed, mut condition: Condition) -> (ClusterStatus, Condition) {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let contact_timeout = self.scaled(CONTACT_TIMEOUT);
@@ -148,7 +149,7 @@ impl Group {
             let state = &replica.state;
             status.last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
             status.worker_leases = state.worker_totals().live;
-            // Listing holders is too expensive for a single page: there is a holder for each namespace on each node.
+            // A page of namespaces omits the holders of blocks. They are expensive to list: one per namespace and node.
             if matches!(listed, Listed::All | Listed::Refusing) {
                 status.activity.holders = state.latest_holders(LISTED_HOLDERS);
             }

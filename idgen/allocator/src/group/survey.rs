@@ -126,7 +126,7 @@ impl Survey {
         Some(reading.map_or_else(|| self.clock.unix_ms(), |reading| reading.saturating_add(since_ms)))
     }
 
-    /// The majority's time. `None` if too few voters have ever answered.
+    /// The latest time that a majority of the voters' clocks has reached. `None` if too few voters have ever answered.
     pub(super) fn time(&self) -> Option<MajorityTime> {
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         let voters = membership.membership().get_joint_config().last()?;

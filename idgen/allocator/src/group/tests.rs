@@ -96,7 +96,7 @@ async fn a_crash_at_any_moment_loses_no_acknowledged_grant_and_repeats_none() {
     let (mut disk, mut issued) = (disk, BTreeSet::new());
     for round in 0..6 {
         if round == 3 {
-            // Snapshots are also taken at other moments, but a crash can undo the truncation that follows them.
+            // Force a snapshot and wait until the log is purged. After automatic snapshots, a crash can undo the purge.
             group.raft.trigger().snapshot().await.unwrap();
             let waiting = group.raft.wait(Some(Duration::from_secs(10)));
             waiting.metrics(|metrics| metrics.purged.is_some(), "the log was purged").await.unwrap();

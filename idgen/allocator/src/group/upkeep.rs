@@ -26,7 +26,8 @@ impl Group {
         }
     }
 
-    /// Makes all backups that were taken until now count as copies, even if they are restored in place.
+    /// Recreates the data directory's marker file, so that the restore of any earlier backup is detected, even in
+    /// place.
     pub(super) async fn renew_original(&self) {
         if self.standing() == Standing::Whole
             && let Err(error) = self.disk.renew_original().await

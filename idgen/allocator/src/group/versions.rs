@@ -7,13 +7,13 @@ use stint_idgen::allocator::{Command, Refusal};
 
 use super::Group;
 
-/// The version of log entries that has the commands for pools. Members don't report support for older versions.
+/// The log format version that added pools of worker IDs. Members don't report support for older versions.
 const POOLS: u8 = 6;
 
 impl Group {
     /// The refusal of `command`, if a member may be unable to read it.
     pub(super) async fn unreadable_for_a_member(&self, command: &Command) -> Option<Refusal> {
-        // For a creation, check its oldest equivalent command, because the proposer falls back on that command.
+        // A command that creates a namespace can be written to the log in an older form, so check that form.
         let older_form = command.creation().map(|(creation, _)| Command::from(creation));
         let version = older_form.as_ref().unwrap_or(command).entry_version();
         if version < POOLS || version <= self.state.read(|replica| replica.state.used_entry_version()) {

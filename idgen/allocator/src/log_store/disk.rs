@@ -39,7 +39,8 @@ const FOUNDERS_KEY: &str = "founders";
 const NODE_ID_KEY: &str = "node_id";
 const VOTE_KEY: &str = "vote";
 const COMMITTED_KEY: &str = "committed";
-/// The key of the commit counter. Older versions update neither this counter nor the [`Receipt`], so both still agree.
+/// The key of the commit counter, which is compared with the [`Receipt`] file to detect lost commits. Older versions
+/// update neither, so both still agree.
 const COMMITS_KEY: &str = "commits";
 const PURGED_KEY: &str = "purged";
 const SNAPSHOT_KEY: &str = "snapshot";
@@ -146,7 +147,7 @@ impl Disk {
         let copy = damage_check::open_copy(&fs::read(&path).map_err(directory)?, &builder());
         let found = commits_in(&copy.map_err(|error| refuse(dir, error))?).map_err(|fault| fault.at(dir))?;
         let confirmed = Receipt::read(dir).map_err(directory)?;
-        // Missing commits are damage only in the original. A copy is expected to lack commits, and the group recovers.
+        // Missing commits mean damage, except in a restored copy. There they are expected, and the group recovers.
         if found < confirmed && !original::is_copy(dir).map_err(directory)? {
             if !options.restored {
                 return Err(Fault::Older { found, confirmed }.at(dir));
@@ -341,7 +342,7 @@ fn create(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(), Stor
     let database = builder().create(&unfinished).map_err(|error| refuse(dir, error.into()))?;
     initialise(&database, node_id, entropy).map_err(|error| refuse(dir, error))?;
     drop(database);
-    // Reset the receipt and the marker `original`, which may be left over from a deleted log.
+    // Reset the two files that detect lost commits and restored backups. They may be left over from a deleted log.
     Receipt::open(dir, 0).and_then(|_| original::mark_as_original(dir)).map_err(directory)?;
     fs::rename(&unfinished, dir.join(DATABASE_FILE)).map_err(directory)?;
     // The rename and the new directory are on disk only after an fsync of their parent directories.

@@ -24,7 +24,7 @@ pub(super) fn is_copy(dir: &Path) -> io::Result<bool> {
     }
 }
 
-/// Marks `dir` as a copy.
+/// Removes the marker file, so that `dir` is treated like a restored backup.
 pub(super) fn mark_as_copy(dir: &Path) -> io::Result<()> {
     match fs::remove_file(dir.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -37,7 +37,7 @@ pub(super) fn renew(dir: &Path) -> io::Result<()> {
     if is_copy(dir)? || fs::metadata(dir.join(FILE))?.created().is_err() { Ok(()) } else { mark_as_original(dir) }
 }
 
-/// Marks `dir` as the original, even if it was a copy.
+/// Writes a new marker file, so that `dir` counts as the original data and not as a restored backup.
 pub(super) fn mark_as_original(dir: &Path) -> io::Result<()> {
     let unfinished = dir.join(UNFINISHED);
     match fs::remove_file(&unfinished) {
@@ -59,7 +59,8 @@ pub(super) fn mark_as_original(dir: &Path) -> io::Result<()> {
     }
     file.sync_all()?;
     fs::rename(&unfinished, dir.join(FILE))?;
-    // The rename is on disk only once the directory is. Without the file, the next start would skip far ahead.
+    // The rename is durable only after an fsync of the directory. Without the marker file, the next start would assume
+    // a restored backup, and skip many IDs.
     File::open(dir)?.sync_all()
 }
 

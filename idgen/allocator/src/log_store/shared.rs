@@ -22,7 +22,7 @@ pub(super) struct Shared {
     pub(super) health: Health,
     /// The data directory; `None` if the data is stored elsewhere.
     pub(super) dir: Option<PathBuf>,
-    /// Held while the file `original` is changed.
+    /// Held while the marker file that detects restored backups is changed.
     pub(super) marking: Arc<tokio::sync::Mutex<()>>,
     pub(super) is_copy: bool,
     /// Resolves once the writer has released the file, or with an error if it panicked.

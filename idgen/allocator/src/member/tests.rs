@@ -84,7 +84,7 @@ async fn a_client_doesnt_keep_trying_a_leader_that_only_the_others_can_reach() {
     let cluster = TestCluster::found(3).await;
     let holder = cluster.holder_cut_off_from(cluster.leader().await);
     holder.submit(create_links()).await.unwrap();
-    // An attempt at the leader is given up only after 500 ms.
+    // A call to the unreachable leader takes 500 ms to fail, so an answer within 450 ms shows that none was tried.
     let submit = async || tokio::time::timeout(Duration::from_millis(450), holder.submit(create_links())).await.ok();
     holder.submit(create_links()).await.unwrap();
     eventually("a command that doesn't wait for the leader", submit).await.unwrap();
@@ -175,7 +175,7 @@ async fn members_can_be_added_and_removed_while_ids_are_granted() {
     let status = holder.status().await.unwrap();
     let expected: Vec<_> = (1..=4).filter(|id| *id != leader).collect();
     assert_eq!(status.voters, expected);
-    // The number can't be used again, whether the directory is empty or not.
+    // A removed member's node ID can't be used again, whether the directory is empty or not.
     cluster.wipe_node(leader).await;
     let address = cluster.start_node(leader, false);
     let refused = eventually("a refusal", async || {
@@ -199,7 +199,7 @@ async fn a_removal_that_lost_its_majority_can_be_completed_or_undone() {
         cluster.stop_node(dead).await;
         let leader = cluster.leader().await;
         let removed = 6 - leader - dead;
-        // Record the member's incarnation first, as a real removal does.
+        // Record the identity of the member's data directory first, as a real removal does.
         let incarnation = u128::from_str_radix(&cluster.node(removed).group().identity().incarnation, 16).unwrap();
         cluster.holder().submit(Command::AdmitMember { node_id: removed, incarnation }).await.unwrap();
         let change = ChangeMembers::RemoveVoters(BTreeSet::from([removed]));
@@ -253,7 +253,7 @@ async fn a_member_whose_data_was_deleted_is_refused_with_instructions() {
     let failure = cluster.start_node_that_fails(2, true).await;
     assert!(failure.contains("doesn't know this empty data directory"), "{failure}");
     assert!(failure.contains("stint cluster remove 2"), "{failure}");
-    // Two of three members continue. The empty one could not form a quorum with just one of them.
+    // With node 3 stopped, commands must fail: the wiped node 2 must not form a quorum with node 1.
     cluster.stop_node(3).await;
     cluster.start_node(2, false);
     assert!(holder.submit(grant(1, 2)).await.is_err());

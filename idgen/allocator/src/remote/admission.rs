@@ -9,8 +9,9 @@ use crate::ports::error_chain::Chain;
 use crate::rpc::{RefusalKind, path};
 
 impl RemoteAllocator {
-    /// Updates [`Availability::admission`](crate::ports::coordination::Availability::admission). Allocators that are
-    /// down don't count as refusing.
+    /// Checks whether most allocators refuse this node, for
+    /// [`Availability::admission`](crate::ports::coordination::Availability::admission). Allocators that are down don't
+    /// count as refusing.
     pub async fn check_admission(&self) {
         if self.admission.lock().is_ok() {
             return;

@@ -17,7 +17,7 @@ pub(crate) const TARGET: &str = "stint-target";
 pub(crate) const LEADER: &str = "stint-leader";
 /// Response header for a query: the member has no working leader, so another member may have newer data.
 pub(crate) const LEADERLESS: &str = "stint-leaderless";
-/// Response header: the highest timeline of the database that the member knows.
+/// Response header: the highest Postgres timeline (failover epoch) that the member knows.
 pub(crate) const TIMELINE: &str = "stint-timeline";
 /// Response header for a query for the leader: the addresses of the voters, separated by commas.
 pub(crate) const VOTERS: &str = "stint-voters";

@@ -55,7 +55,7 @@ impl Program {
                 let ids = ids()?;
                 (0..number(count)).try_for_each(|_| ids.next().map(drop))?;
             }
-            // `Uuid::new_v4` of the crate `uuid` reads these bytes, and sets six bits.
+            // A baseline for benchmarks: the work of `Uuid::new_v4`, which reads 16 random bytes and sets six bits.
             ["repeat", "uuid", count] => {
                 (0..number(count)).try_for_each(|_| getrandom::fill(&mut [0; 16])).expect("the system has randomness");
             }
@@ -79,7 +79,7 @@ impl Program {
         Ok("ok".to_owned())
     }
 
-    /// Returns the answer that a child gets to `next`. The child then drops its copy of the client.
+    /// Forks, and returns the result of `next` in the child process. The child then drops its copy of the client.
     fn fork(&mut self, count: usize) -> Result<String, Error> {
         let (mut reader, mut writer) = io::pipe().expect("a pipe can be created");
         let fork::Fork::Parent(child) = fork::fork().expect("the process can fork") else {

@@ -238,7 +238,7 @@ impl AsyncCall<'_> {
         let ticket = *self.ticket.get_or_insert_with(|| shared.enter(&mut state));
         let replaced = state.waiting.insert(ticket, waker.clone());
         if state.waiting.first_key_value().is_some_and(|(first, _)| *first == ticket) {
-            shared.changed.notify_all(); // The timer has a new deadline.
+            shared.changed.notify_all(); // Tell the thread that times out async calls about this deadline.
         }
         drop(state);
         drop(replaced);

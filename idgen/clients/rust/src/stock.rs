@@ -114,8 +114,8 @@ impl Stock {
     pub(crate) fn add(&mut self, count: u64, ranges: Vec<Range>) {
         let now = Instant::now();
         self.last_count = count;
-        // Unsorted IDs mean a scrambled namespace, which can be small. The highest ID approximates its size, so reserve
-        // at most about a thousandth of that.
+        // Unsorted IDs mean a scrambled namespace (encrypted counters), which may have few IDs. The highest ID
+        // approximates its size, so reserve at most about a thousandth of that.
         if !ranges.is_sorted_by_key(|range| range.start) {
             let highest = ranges.iter().map(|range| range.start).max().unwrap_or_default();
             self.max_count = (highest / 1_000).clamp(MIN_COUNT, MAX_COUNT);

@@ -6,7 +6,8 @@
 
 use stint_idgen::allocator::{Command, Loss, NamespaceName, PatternAction, Period, Reply, Stamped, State};
 
-/// Builds commands for the shaped namespaces and the patterns in `state`. Random bytes would hardly ever name them.
+/// Builds commands for the periodic and scrambled namespaces in `state`, and for its patterns such as `tickets.*`.
+/// Random bytes would hardly ever hit their names.
 fn uses_of_shapes_and_patterns(state: &State) -> Vec<Command> {
     let period = Period { number: 2026, begins_ms: 0, ends_ms: u64::MAX };
     let mut commands = Vec::new();

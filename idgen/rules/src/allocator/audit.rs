@@ -44,7 +44,7 @@ pub enum AuditEvent {
         /// The holder's display name, such as a host name.
         label: String,
     },
-    /// A holder reported how far it used a grant.
+    /// A node reported how many IDs of a granted block it has issued.
     Returned {
         /// The grant.
         grant: GrantId,
@@ -53,11 +53,11 @@ pub enum AuditEvent {
         /// The counters below this one were issued.
         used_to: u64,
     },
-    /// A namespace's floor was raised.
+    /// A namespace's floor (the lowest counter that it can still grant) was raised.
     FloorRaised {
         /// The namespace.
         namespace: NamespaceName,
-        /// The namespace's new floor.
+        /// The lowest counter that the namespace can grant from now on.
         floor: u64,
     },
     /// A worker ID was leased. Retries of a request have no record.

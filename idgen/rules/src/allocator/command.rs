@@ -68,12 +68,12 @@ pub enum Command {
     RaiseFloor {
         /// The namespace.
         namespace: NamespaceName,
-        /// The new floor.
+        /// No counter below this value will be granted any more.
         floor: u64,
     },
-    /// Raises the highest known Postgres timeline. A lower value changes nothing.
+    /// Raises the highest known Postgres timeline (failover epoch). A lower value changes nothing.
     RaiseTimeline {
-        /// A timeline that a node has seen.
+        /// The timeline that a node has seen on the Postgres primary.
         timeline: u64,
     },
     /// Leases a worker ID of the pool `snowflake`. Idempotent by holder and request number. A holder has only one
@@ -150,8 +150,8 @@ pub enum Command {
     /// The data is a copy, such as a restored backup. Skips the same IDs as [`Command::SkipAhead`] does for a copy.
     /// Namespaces that are created later skip them too, because they may have existed after the copy was made.
     Restore,
-    /// Like [`Command::Restore`], but also skips as far as a restore of the oldest possible backup would. Such a
-    /// restore may have happened without this data knowing.
+    /// Like [`Command::Restore`], but also skips as many IDs as a restore of the oldest possible backup would. An older
+    /// backup may have been restored in the meantime, and this data would have no record of it.
     Repair,
     /// Creates, changes or uses a pool of worker IDs. Build this with [`Command::for_pool`].
     Pool {
@@ -160,14 +160,14 @@ pub enum Command {
         /// What to do.
         action: PoolAction,
     },
-    /// Moves the epoch of the Snowflake IDs for services to an earlier time. Holders learn it with their next lease or
-    /// renewal. Repeating it does no harm.
+    /// Moves the epoch of the Snowflake IDs that clients get to an earlier time. Holders learn it with their next lease
+    /// or renewal. Repeating it does no harm.
     MoveEpoch {
         /// The new epoch.
         epoch: Epoch,
     },
     /// Skips the IDs that may have been granted in a part of the log that is lost. Unlike [`Command::Restore`] and
-    /// [`Command::Repair`], it pauses a namespace that has no room for the skip.
+    /// [`Command::Repair`], it pauses a namespace that has too few IDs left to skip.
     Recover(Loss),
     /// Pauses a namespace, to carry over its pause when it is copied from another group.
     Pause {
@@ -178,7 +178,7 @@ pub enum Command {
     Resume {
         /// The namespace.
         namespace: NamespaceName,
-        /// A counter above all that were issued. It must not be below the stored floor.
+        /// The counter at which to continue: above all issued counters, and not below the stored next free counter.
         floor: u64,
     },
     /// Gives a namespace more IDs at its end. A lower limit changes nothing.
@@ -200,14 +200,14 @@ pub enum Command {
         name: NamespaceName,
         /// What the namespace's IDs look like.
         shape: Shape,
-        /// The secret of a scrambled namespace. If the namespace exists, it keeps its original key.
+        /// The key that encrypts a scrambled namespace's counters into IDs. An existing namespace keeps its key.
         key: Option<ScrambleKey>,
         /// The maximum number of IDs to grant in total. `None` means no quota.
         quota: Option<u64>,
         /// The largest number of IDs in one grant.
         max_block: u64,
     },
-    /// [`Command::Grant`] for a scrambled namespace.
+    /// [`Command::Grant`] for a scrambled namespace, whose IDs are encrypted counters.
     GrantScrambled {
         /// The namespace to take the counters from.
         namespace: NamespaceName,
@@ -223,7 +223,7 @@ pub enum Command {
         /// namespace, and the name was used again.
         fingerprint: u64,
     },
-    /// [`Command::Take`] for a scrambled namespace.
+    /// [`Command::Take`] for a scrambled namespace, whose IDs are encrypted counters.
     TakeScrambled {
         /// The namespace.
         namespace: NamespaceName,
@@ -232,14 +232,14 @@ pub enum Command {
         /// The fingerprint of the sender's scramble key. It must match the namespace's key.
         fingerprint: u64,
     },
-    /// [`Command::Take`] for a periodic namespace. If the state's clock is outside `period`, the refusal contains the
-    /// state's time, so the sender needs no clock of its own.
+    /// [`Command::Take`] for a namespace whose IDs begin with the day, month or year. If the allocators' time is
+    /// outside `period`, the refusal contains that time, so the sender needs no clock of its own.
     TakeInPeriod {
         /// The namespace.
         namespace: NamespaceName,
         /// The number of IDs, at least 1.
         count: u64,
-        /// The period that the sender believes to be the current one.
+        /// The day, month or year that the sender believes to be the current one.
         period: Period,
     },
     /// Creates or changes a pattern such as `tickets.*`. Matching namespaces are created at their first use.
@@ -249,21 +249,21 @@ pub enum Command {
         /// What to do.
         action: PatternAction,
     },
-    /// Creates a namespace with the settings of the pattern that covers its name. Repeating it does no harm.
+    /// Creates a namespace with the settings of the matching pattern, such as `tickets.*`. Repeating it does no harm.
     BeginNamespace {
         /// The namespace's name.
         name: NamespaceName,
     },
-    /// Creates a namespace or a pattern, which may have existed in a part of the log that is lost. If it has no room to
-    /// skip the IDs that it may have issued there, it begins paused.
+    /// Creates a namespace, or a pattern such as `tickets.*`, that may already have existed in lost log entries. If it
+    /// can't skip the IDs that it may have issued then, it starts paused.
     Create {
         /// What to create.
         creation: Creation,
         /// Whether the creator confirms that this name has never issued IDs, so that no pause is needed.
         never_existed: bool,
     },
-    /// [`Command::Take`] for a compact namespace. Compact namespaces refuse a plain `Take`, so that an older node,
-    /// which would let clients reserve IDs, gets no IDs.
+    /// [`Command::Take`] for a compact namespace, which never skips IDs. Compact namespaces refuse a plain `Take`, so
+    /// that an older node, which would let clients reserve IDs, gets no IDs.
     TakeCompact {
         /// The namespace.
         namespace: NamespaceName,

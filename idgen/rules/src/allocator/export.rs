@@ -17,14 +17,14 @@ const NAMESPACES_PER_COMMAND: usize = 50;
 /// How many [`More`] items one command imports. Each has up to 350 bytes, and a command may have 16 KiB.
 const MORE_PER_COMMAND: usize = 40;
 
-/// The settings and floors of a group at one moment.
+/// A group's settings, and the next free counter of each namespace, at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Export {
     pub(super) group: ExportedGroup,
     pub(super) namespaces: Vec<ExportedNamespace>,
     pub(super) pools: Vec<ExportedPool>,
-    /// Shaped and compact namespaces, and patterns. Omitted if empty, so that older versions can read the export and
-    /// get the same checksum.
+    /// The newer kinds of namespaces, and patterns such as `tickets.*`. Omitted if empty, so that older versions can
+    /// read the export and get the same checksum.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "unless_left_out")]
     pub(super) more: Vec<More>,
 }
@@ -34,14 +34,15 @@ pub struct Export {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum More {
-    /// A periodic or scrambled namespace. It is imported together with its shape, so that it never grants plain
-    /// counters.
+    /// A namespace whose IDs begin with a date or are scrambled. That format (`shape`) is imported in the same step, so
+    /// that the namespace never grants plain counters.
     Shaped { namespace: ExportedNamespace, shape: Shape, key: Option<ScrambleKey>, needs_floor: bool },
-    /// A pattern, whose template has the prefix as its name. Patterns come after all namespaces.
+    /// A pattern such as `tickets.*`. `template` has the settings for new namespaces, under the name `tickets.`.
+    /// Patterns come after all namespaces.
     Pattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
     /// A compact namespace: it is ordered, and never skips IDs.
     Compact { namespace: ExportedNamespace },
-    /// A pattern of compact namespaces.
+    /// A pattern such as `tickets.*` that creates compact namespaces, which never skip IDs.
     CompactPattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
 }
 
@@ -118,7 +119,7 @@ pub(super) enum Part {
     Pool(ExportedPool),
     End,
     More(Vec<More>),
-    /// Like [`Part::More`], but it needs a newer version of log entries.
+    /// Like [`Part::More`], but includes compact (never skipping) namespaces, which need a newer log format.
     WithCompact(Vec<More>),
 }
 

@@ -42,7 +42,7 @@ impl NamespaceName {
         Self(text.to_owned())
     }
 
-    /// The namespace of link keys. Clients can't draw IDs from it.
+    /// The built-in namespace that numbers short links. Clients can't get IDs from it.
     pub fn links() -> Self {
         Self(LINKS.to_owned())
     }

@@ -14,8 +14,7 @@ pub enum IdOrigin {
     NotGranted,
     /// The ID belongs to a grant that the allocator remembers.
     Granted(GrantRecord),
-    /// The ID was granted, or skipped when a floor was raised, at or before this time. The allocator has forgotten the
-    /// details.
+    /// The ID was granted, or skipped, at or before this time. The allocator has forgotten the details.
     Forgotten {
         /// The time in Unix milliseconds.
         before_ms: u64,
@@ -49,6 +48,6 @@ pub enum GrantFate {
         /// One past the last counter used.
         used_to: u64,
     },
-    /// The holder sent no requests for too long.
+    /// The node with this block sent no requests for too long, so it is unknown how many IDs it issued.
     Lost,
 }

@@ -86,7 +86,7 @@ pub enum Reply {
     },
     /// The namespace's floor after the command: the next counter that can be granted.
     Floor(u64),
-    /// The highest known timeline after the command.
+    /// The highest known Postgres timeline (failover epoch) after the command.
     Timeline(u64),
     /// The command was refused and changed nothing.
     Refused(Refusal),
@@ -102,8 +102,8 @@ pub enum Reply {
     Skipped,
     /// The counters that were taken.
     Taken(IdRange),
-    /// The namespace has granted as many IDs as a restore would skip, see [`super::Pace`]. The command was not added to
-    /// the log. Send it again after this time, with the same request number if it has one.
+    /// The namespace has reached its rate limit for IDs, see [`super::Pace`]. The command was not added to the log.
+    /// Send it again after this time, with the same request number if it has one.
     Wait {
         /// The time in milliseconds.
         ms: u64,
@@ -187,10 +187,10 @@ pub enum Refusal {
         /// The reported position.
         used_to: u64,
     },
-    /// The requested floor is above the namespace's limit.
+    /// The requested floor (next free counter) lies beyond the end of the namespace.
     #[error("the floor {floor} is above the namespace's limit")]
     FloorPastLimit {
-        /// The requested floor.
+        /// The counter at which the namespace was asked to continue.
         floor: u64,
     },
     /// The requested duration of a worker lease is too short or too long.
@@ -259,10 +259,11 @@ pub enum Refusal {
     /// The leader didn't add the command to the log, because this member may be unable to read it.
     #[error("this needs all allocators to run a version that has it, but allocator {0} is older or doesn't answer")]
     MemberIsOlder(u64),
-    /// The namespace had no room to skip the IDs that the allocators have lost track of.
+    /// The namespace grants no IDs until it is resumed: after a loss of data, it couldn't skip the IDs that it may have
+    /// issued.
     #[error("the namespace `{0}` is paused, because the allocators don't know which of its IDs were issued")]
     Paused(NamespaceName),
-    /// A paused namespace can't resume at a floor below the IDs that are known to be granted.
+    /// A paused namespace can't resume at an ID that is known to be granted already.
     #[error("use a floor of at least {lowest}, because lower IDs were granted already")]
     FloorTooLow {
         /// The lowest ID that is not known to be granted.
@@ -274,7 +275,7 @@ pub enum Refusal {
     /// An import has begun, but not all of its steps are applied yet.
     #[error("the import into the allocators isn't finished; run `stint cluster import` again")]
     ImportUnfinished,
-    /// The export's age is unknown, because it is newer than the state's clock.
+    /// The export's age is unknown, because its timestamp is in this group's future.
     #[error("the export is {} s ahead of this group's time; correct the clocks", .ms / 1_000)]
     ExportIsAhead {
         /// The difference in milliseconds.
@@ -283,19 +284,20 @@ pub enum Refusal {
     /// The export's content is inconsistent, or the steps of an import are out of order.
     #[error("the export is invalid")]
     BadExport,
-    /// The command is for plain counters and the namespace has a shape, or it is for another shape.
+    /// The command doesn't fit the namespace's kind of IDs, such as plain, periodic or scrambled.
     #[error("the namespace `{0}` has another kind of IDs")]
     OtherShape(NamespaceName),
     /// The shape's digits or time zone are invalid, or the scramble key is missing or unexpected.
     #[error("the digits, the time zone or the key don't fit this kind of namespace")]
     BadShape,
-    /// The state's clock is outside the period of the command. Retry with the period that contains `now_ms`.
+    /// The allocators' time is outside the day, month or year that the command names. Retry with the period that
+    /// contains `now_ms`.
     #[error("the allocators' time, {now_ms} (Unix ms), is in another period")]
     OtherPeriod {
         /// The state's clock, in Unix milliseconds.
         now_ms: u64,
     },
-    /// The current period has fewer numbers left than were requested.
+    /// The current day, month or year has fewer IDs left than were requested.
     #[error("the namespace `{namespace}` has {left} numbers left in this period")]
     PeriodFull {
         /// The namespace.
@@ -305,7 +307,7 @@ pub enum Refusal {
         /// When the next period begins, in Unix milliseconds.
         ends_ms: u64,
     },
-    /// Numbers of a later period were issued, so the current period's counter is no longer known.
+    /// IDs of a later day, month or year were issued, so the current period's counter is no longer known.
     #[error("the namespace `{namespace}` has already issued numbers of the later period {latest}")]
     PeriodIsPast {
         /// The namespace.
@@ -339,13 +341,13 @@ pub enum Refusal {
         /// The highest `max_namespaces` that would be accepted.
         most: u32,
     },
-    /// A new namespace with a shape has a name that matches the pattern with this prefix.
+    /// A new periodic or scrambled namespace must not match a pattern such as `tickets.*`. Holds the pattern's prefix.
     #[error("the name matches the pattern `{0}*`, whose namespaces are plain counters")]
     ShapeInPattern(NamespaceName),
 }
 
 impl Reply {
-    /// The lease that was granted or renewed, and the epoch of the Snowflake IDs for services at that time.
+    /// The lease that was granted or renewed, and the epoch of the Snowflake IDs for clients at that time.
     pub fn worker_lease(&self) -> Option<(WorkerLease, Epoch)> {
         match *self {
             Self::WorkerLeased(lease) | Self::WorkerRenewed(lease) => Some((lease, Epoch::default())),

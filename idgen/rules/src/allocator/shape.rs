@@ -19,7 +19,7 @@ const HOUR_MS: u64 = 3_600_000;
 #[serde(rename_all = "snake_case")]
 pub enum Shape {
     /// The period, followed by a counter that begins at 1 in each period, such as 202612290042. For the allocator the
-    /// whole number is the counter, so its floor rises like any other.
+    /// whole number is the counter, which only rises, as in any other namespace.
     Periodic(Periodic),
     /// Counters from 1 on, which nodes convert with a [`scramble::Scrambler`].
     Scrambled {
@@ -76,8 +76,8 @@ impl Shape {
         Some(NamespaceSpec { quota, ..NamespaceSpec::contiguous(1, limit, max_block) })
     }
 
-    /// [`NamespaceSpec::used_ratio`] for a namespace with this shape. For a periodic namespace, only the last period
-    /// counts.
+    /// The used fraction of the namespace, like [`NamespaceSpec::used_ratio`]. If its counter restarts each day, month
+    /// or year, only the last such period counts.
     pub fn used_ratio(&self, spec: &NamespaceSpec, floor: u64, granted: u64) -> f64 {
         match self {
             Self::Periodic(periodic) => periodic.used_ratio(floor).max(spec.used_ratio(spec.start, granted)),
@@ -101,12 +101,12 @@ impl Periodic {
         zero.saturating_add(1)..zero.saturating_add(self.span())
     }
 
-    /// The number of the last period that has IDs below `floor`, or 0.
+    /// The last period in use, such as 20261229, if `floor` is the next free ID. 0 if there is none.
     pub fn last_period(&self, floor: u64) -> u64 {
         floor.saturating_sub(1) / self.span()
     }
 
-    /// The used fraction, from 0 to 1, of the last period that has IDs below `floor`.
+    /// The used fraction, from 0 to 1, of the last day, month or year in use. `floor` is the next free ID.
     #[expect(clippy::cast_precision_loss, reason = "the numbers have at most 14 digits")]
     fn used_ratio(&self, floor: u64) -> f64 {
         (floor.saturating_sub(1) % self.span()) as f64 / (self.span() - 1) as f64

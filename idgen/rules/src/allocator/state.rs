@@ -101,10 +101,10 @@ pub struct State {
     /// The periodic and scrambled namespaces. Encoded separately, in snapshots of version 7 and later.
     #[serde(skip)]
     shaped: BTreeMap<NamespaceName, Shaped>,
-    /// The patterns, by prefix. Encoded separately, in snapshots of version 7 and later.
+    /// The patterns such as `tickets.*`, by prefix. Encoded separately, in snapshots of version 7 and later.
     #[serde(skip)]
     patterns: BTreeMap<NamespaceName, Pattern>,
-    /// The compact namespaces and patterns. Encoded separately, in snapshots of version 8 and later.
+    /// The namespaces and patterns that never skip IDs. Encoded separately, in snapshots of version 8 and later.
     #[serde(skip)]
     compact: Compact,
 }
@@ -183,7 +183,7 @@ impl State {
         self.clock_ms
     }
 
-    /// The highest known Postgres timeline. It is 0 before the first one.
+    /// The highest known Postgres timeline (failover epoch). It is 0 before the first one.
     pub const fn timeline(&self) -> u64 {
         self.timeline
     }

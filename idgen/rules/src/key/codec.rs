@@ -1,4 +1,4 @@
-//! Converts keys to codes and back, with the deployment's code key.
+//! Converts link keys (the links' primary keys) to the codes in short URLs and back, with the secret code key.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use super::{Code, Key, KeyPlace, PERMUTED_LENGTHS, SNOWFLAKE_LENGTH};
 use crate::CodeKey;
 use crate::permutation::Permutation;
 
-/// Converts keys to codes and back. Cloning is cheap.
+/// Converts link keys (the links' primary keys) to the codes in short URLs and back. Cloning is cheap.
 #[derive(Clone)]
 pub struct KeyCodec {
     permutation: Permutation,
@@ -38,7 +38,7 @@ impl KeyCodec {
         }
     }
 
-    /// The key whose code is `text`. `None` if `text` isn't a valid code.
+    /// The link key whose code is `text`. `None` if `text` isn't a valid code.
     pub fn key(&self, text: &str) -> Option<Key> {
         let (length, value) = Code::parse(text)?;
         if length == SNOWFLAKE_LENGTH {

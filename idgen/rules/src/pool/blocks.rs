@@ -28,9 +28,9 @@ pub(super) struct Blocks {
     slots: [Slot; 2],
     /// The number of the last installed block, or 0 before the first.
     installed: AtomicU64,
-    /// No more IDs are drawn from sub-blocks of blocks below this number.
+    /// The lowest block number that is still valid. Threads drop the IDs that they have claimed from earlier blocks.
     valid_from: AtomicU64,
-    /// How many IDs had been claimed when the cursor moved to a block that wasn't installed yet.
+    /// How many IDs threads had claimed in total when the blocks were last discarded.
     claimed_before_gap: AtomicU64,
 }
 
@@ -99,7 +99,7 @@ impl Blocks {
         Cursor::unpack(self.cursor.0.load(Ordering::Acquire))
     }
 
-    /// Whether threads can still draw from sub-blocks of block `seq`.
+    /// Whether threads can still issue the IDs that they have claimed from block `seq`.
     #[inline]
     pub(super) fn is_valid(&self, seq: u32) -> bool {
         u64::from(seq) >= self.valid_from.load(Ordering::Acquire)

@@ -125,7 +125,8 @@ impl World {
         }
     }
 
-    /// Makes a report refer to an existing grant or lease of the holder. Otherwise nearly all reports would be refused.
+    /// Adjusts a `Return` or `RenewWorker` command to fit an existing grant or lease. With random numbers,
+    /// nearly all such commands would be refused.
     fn aim(&self, command: Command) -> Command {
         match command {
             Command::Return { holder, grant, used_to } => {

@@ -1,5 +1,6 @@
-//! Periodic and scrambled namespaces, and those of a pattern, repeat no ID under any sequence of restores, imports,
-//! wrong clocks and commands of older nodes. Their commands and snapshots keep their encoding.
+//! Periodic and scrambled namespaces, and those created from a pattern such as `tickets.*`, repeat no ID under any
+//! sequence of restores, imports, wrong clocks and commands of older nodes. Their commands and snapshots keep their
+//! encoding.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use stint_idgen::allocator::{
 };
 use stint_idgen::scramble::ScrambleKey;
 
-/// A periodic namespace, two scrambled ones, and those of two patterns. `short` and `small.*` are too small to skip.
+/// The test's namespaces: one with daily numbers, two scrambled, and two each for the patterns `small.*` and `large.*`.
+/// `short` and `small.*` have too few IDs to skip ahead after a restore.
 const NAMES: [&str; 7] = ["daily", "short", "long", "small.a", "small.b", "large.a", "large.b"];
 const KEY: ScrambleKey = ScrambleKey::from_bytes([7; 16]);
 const DAY_MS: u64 = 86_400_000;
@@ -71,7 +73,7 @@ fn new_pattern(prefix: &str, limit: u64) -> Command {
     pattern(prefix, PatternAction::Create { spec, ordered: false, max_namespaces: 2 })
 }
 
-/// For the allocator, the numbers of the days only have to rise, and to have eight digits.
+/// The day that contains `unix_ms`. Its number is no real date: the allocator only needs eight digits that rise.
 fn day_of(unix_ms: u64) -> Period {
     let begins_ms = unix_ms - unix_ms % DAY_MS;
     Period {
@@ -107,7 +109,7 @@ impl World {
         world
     }
 
-    /// The entry, its reply and the state all pass through their encodings.
+    /// Applies a command, and round-trips the log entry, the reply and the state through their encodings.
     fn apply(&mut self, command: Command) -> Reply {
         let entry = Stamped::decode(&Stamped { at_ms: self.now_ms, command }.encode()).expect("it was encoded");
         let reply = self.state.apply(&entry);
@@ -147,7 +149,7 @@ impl World {
         true
     }
 
-    /// The lowest floor that an operator can name for all namespaces whose names begin with `prefix`.
+    /// The lowest counter at which an operator can safely resume all namespaces whose names begin with `prefix`.
     fn floor_of(&self, prefix: &str) -> u64 {
         let issued = self.issued.iter().filter(|(text, _)| text.starts_with(prefix)).flat_map(|(_, ranges)| ranges);
         let stored = self.state.namespaces().filter(|it| it.name.as_str().starts_with(prefix)).map(|it| it.floor);
@@ -173,7 +175,7 @@ impl World {
                 self.draw("daily", 1, false);
                 self.now_ms -= DAY_MS;
                 self.apply(Command::ResetTime);
-                // An earlier backup can't know that numbers of a later day were issued.
+                // Take a new backup, because an earlier one wouldn't know that IDs with tomorrow's date were issued.
                 self.step(Step::BackUp);
             }
             Step::Wait { ms } => self.now_ms += ms,
@@ -296,17 +298,17 @@ fn a_snapshot_of_version_7_is_pinned() {
     let parts: [&[u8]; 9] = [
         // The version, the clock, the timeline and the last grant.
         b"\x07\x05\x00\x00",
-        // One namespace: its settings, its first settings, its floor and its totals.
+        // One namespace: its settings, its original settings, its next free counter and its totals.
         b"\x01\x01a\x01\xa1\xf7\x36\x32\x01\x00\x00\x00\x32\x01\x00\x00\x00\x00\x00",
         // No holders, records, leases, members, ordered namespaces, restores or pools.
         &[0; 15],
         // The epoch.
         b"\x80\xb8\xb4\xea\x8a\x2c",
-        // No former epochs, and nothing of a recovery.
+        // No former Snowflake epochs, and an empty `Recovery`.
         &[0; 6],
-        // One shape, with its key.
+        // The namespace `a` is scrambled, with six digits and this secret key.
         b"\x01\x01a\x01\x06\x010123456789abcdef\x00",
-        // One pattern, and its template.
+        // The pattern `b.*`, and the template for the namespaces that it creates.
         b"\x01\x02b.",
         b"\x01\x09\x32\x01\x00\x00\x00\x32\x01\x00\x00\x00\x00\x00",
         // The pattern isn't ordered or paused, and has 0 of at most 2 namespaces.

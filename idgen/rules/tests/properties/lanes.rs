@@ -1,9 +1,10 @@
-//! Lanes are disjoint, cover all codes of their lengths, and end without wrapping.
+//! Lanes (each ID source's share of the link keys) are disjoint, cover all codes of their lengths, and end without
+//! wrapping.
 
 use proptest::prelude::*;
 use stint_idgen::{Key, Lane};
 
-/// The counters at which a lane's codes become longer, and the end of the lane.
+/// After how many link keys one source has used up its codes of 7, 8, 9 and 10 characters.
 const ENDS: [u64; 4] = {
     let shares = [62_u64.pow(7) / 4, 62_u64.pow(8) / 4, 62_u64.pow(9) / 4, 62_u64.pow(10) / 4];
     let two = shares[0] + shares[1];

@@ -1,4 +1,4 @@
-//! A leader with a [`Pace`] never grants more than a restore skips, however greedy the requests are.
+//! The rate limiter [`Pace`] keeps a leader from granting more IDs than a restore from backup skips, under any load.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ impl Group {
         held_back.unwrap_or_else(|| self.state.apply(&Stamped { at_ms: self.now_ms, command }))
     }
 
-    /// Creates a namespace if it is missing. Returns its floor.
+    /// Creates a namespace if it is missing. Returns its next free counter.
     fn create(&mut self, namespace: &str, limit: u64) -> u64 {
         let spec = NamespaceSpec::contiguous(0, limit, 1 << 30);
         self.submit(Command::CreateNamespace { name: name(namespace), spec });
@@ -108,7 +108,8 @@ proptest! {
     #[test]
     fn no_restore_continues_below_a_granted_id(steps in steps()) {
         let mut group = Group::new();
-        // The first backup is older than the namespace. Backups from index `plain` on can be restored without a repair.
+        // The first backup is older than the namespace. Backups before index `plain` are older than one that was
+        // already restored, so they need `Command::Repair`, which skips more IDs.
         let (mut backups, mut plain, mut highest) = (vec![group.state.clone()], 0, 0);
         for step in steps {
             match step {

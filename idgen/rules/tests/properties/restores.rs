@@ -17,7 +17,7 @@ struct Draw {
 struct Group {
     state: State,
     now_ms: u64,
-    /// The holder's number. It rises over all copies, because real holders have random numbers.
+    /// A counter for holder IDs. A restore doesn't reset it, because real holder IDs are random and never repeat.
     holder: u128,
     granted: Vec<(usize, IdRange)>,
 }
@@ -53,7 +53,7 @@ impl Group {
         self.granted.push((namespace, grant.range));
     }
 
-    /// Starts on a copy, some time after the last request.
+    /// Restarts the group from the snapshot `copy`, `after_ms` after the last request.
     fn start_on(&mut self, copy: &[u8], after_ms: u64, restored: bool) {
         self.now_ms += after_ms;
         self.state = State::decode(copy).expect("a snapshot comes back from its bytes");
@@ -100,8 +100,8 @@ proptest! {
         }
         let copy = group.state.encode();
         for (downtime_ms, draws) in runs {
-            // The time between draws matches the fastest rates that are covered: links as fast as a node can create
-            // them, and a hundred million other IDs per second.
+            // The time between draws matches the fastest rates at which a restore is still safe: links as fast as a
+            // node can create them, and a hundred million other IDs per second.
             let ms = |draw: Draw| draw.want / if draw.namespace == 0 { 32 } else { 100_000 } + 1;
             for draw in draws {
                 group.draw(Draw { after_ms: ms(draw), ..draw });

@@ -1,5 +1,5 @@
-//! Shared by the tests of block sources: lane marks in a real database and in memory, nodes that use them, and a
-//! function that draws keys on several nodes during failures.
+//! Shared by the tests of block sources: high-water marks of link keys in a real database and in memory, nodes that use
+//! them, and a function that draws keys on several nodes during failures.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -29,14 +29,14 @@ use stint_redis::server::RedisServer;
 const DEADLINE: Duration = Duration::from_mins(1);
 pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The table `lanes` in a real Postgres, without the rest of a store.
+/// The table `lanes`, which records how many link keys each ID source has used, in a real Postgres.
 #[derive(Debug)]
 pub(crate) struct PgMarks {
     pool: PgPool,
     pub(crate) is_down: AtomicBool,
 }
 
-/// An in-memory fake of the table `lanes`.
+/// An in-memory fake of the table `lanes`, which records how many link keys each ID source has used.
 #[derive(Debug)]
 pub(crate) struct MemoryMarks {
     lanes: Mutex<HashMap<Lane, LaneMark>>,
@@ -44,14 +44,14 @@ pub(crate) struct MemoryMarks {
     pub(crate) answers: Semaphore,
 }
 
-/// One node that draws keys of one lane.
+/// A test node that gets its link keys from Redis or Postgres.
 pub(crate) struct LaneNode {
     pub(crate) keys: Arc<LaneKeys>,
     pub(crate) tasks: Tasks,
     pub(crate) registry: Registry,
 }
 
-/// Nodes that draw keys without a pause, each in two tasks.
+/// Nodes that take link keys without a pause, each in two tasks.
 pub(crate) struct Drawing {
     stop: CancellationToken,
     drawers: JoinSet<Vec<u64>>,
@@ -159,7 +159,7 @@ impl MemoryMarks {
         Arc::new(Self { lanes: Mutex::default(), answers: Semaphore::new(Semaphore::MAX_PERMITS) })
     }
 
-    /// Overwrites the lane's row.
+    /// Overwrites which source owns this range of link keys, and how far the range is used.
     pub(crate) fn set(&self, lane: Lane, source: &str, mark: u64) {
         self.lanes.lock().insert(lane, LaneMark { source: source.to_owned(), mark });
     }
@@ -231,7 +231,7 @@ impl LaneNode {
         Self { keys: Arc::new(keys), tasks, registry }
     }
 
-    /// Draws the next key. Returns its counter in the lane.
+    /// Takes the next link key. Returns its index in the source's range of keys.
     pub(crate) async fn draw(&self) -> Result<u64, stint_model::ports::id_source::IdError> {
         self.keys.next_key().await.map(|key| Lane::locate(key).expect("a lane has the key").1)
     }

@@ -1,5 +1,5 @@
-//! Lanes whose marks are in memory: how a new timeline affects reserved IDs, and what happens at the end of a lane.
-//! Time is paused.
+//! Tests with a fake database: how a failover affects reserved link keys, and what happens when a source runs out of
+//! keys. Time is paused.
 
 use futures_util::poll;
 use stint_model::ports::link_store::FenceStore as _;
@@ -10,7 +10,7 @@ use super::*;
 
 const BLOCK: u64 = 100;
 const LANE: Lane = Lane::Postgres;
-/// How far a lane's mark is raised when the database has a new timeline.
+/// How many link keys are skipped after a database failover.
 const JUMP: u64 = 1 << 28;
 
 fn rig() -> (Arc<MemoryMarks>, watch::Sender<Option<u32>>, LaneNode) {

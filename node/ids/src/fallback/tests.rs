@@ -12,7 +12,7 @@ use super::*;
 
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Counts up in its lane, or lets all callers wait until they time out.
+/// A fake ID source: issues consecutive link keys or, while it is down, lets all callers time out.
 #[derive(Debug)]
 struct Source {
     lane: Lane,
@@ -61,7 +61,7 @@ impl Rig {
         self.sources[source].is_down.store(is_down, Ordering::Relaxed);
     }
 
-    /// Draws `count` keys one after another. Returns their lanes.
+    /// Takes `count` link keys one after another. Returns each key's lane, which shows the source that issued it.
     async fn draw(&self, count: usize) -> Vec<Lane> {
         let mut lanes = Vec::new();
         for _ in 0..count {

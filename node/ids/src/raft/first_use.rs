@@ -24,7 +24,7 @@ impl Context {
         }
     }
 
-    /// Looks a namespace up, and creates it from its pattern if it doesn't exist yet.
+    /// Looks a namespace up. If it doesn't exist yet, creates it from a matching pattern such as `tickets.*`.
     pub(super) async fn find_or_begin(&self, name: &NamespaceName) -> Result<NamespaceReport, IdError> {
         if let Some(report) = self.find(name).await? {
             return Ok(report);

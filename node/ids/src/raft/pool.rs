@@ -32,7 +32,7 @@ pub(super) struct NamespacePool {
     pub(super) shape: Option<Shape>,
     /// Whether clients may reserve IDs of this namespace in advance.
     pub(super) is_reservable: bool,
-    /// The namespace's name in metrics: its own, or the prefix of its pattern.
+    /// The namespace's name in metrics: its own, or `tickets.` if it matches the pattern `tickets.*`.
     pub(super) label: NamespaceName,
     source: Source,
     /// Takes IDs straight from the allocators, for requests that are too large for `source`.
@@ -41,7 +41,7 @@ pub(super) struct NamespacePool {
     issued: OnceLock<Counter>,
 }
 
-/// Where a draw gets its IDs.
+/// Where a request gets its IDs: from reserved blocks, or from the allocators each time.
 #[derive(Debug)]
 enum Source {
     Blocks(Arc<Supply>, Arc<Stock>),
@@ -129,8 +129,8 @@ impl NamespacePool {
         })
     }
 
-    /// Serves a request that may be too large for reserved blocks. If fresh numbers confirm that, it takes all `count`
-    /// IDs from the allocators in one all-or-nothing command.
+    /// Serves a request that may be too large for reserved blocks. If the namespace's current status confirms that, it
+    /// takes all `count` IDs from the allocators in one all-or-nothing command.
     async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
         if count > supply.remaining() {
             stock.refresh(&*self.direct.context.allocator).await;

@@ -1,5 +1,5 @@
-//! Drawing IDs while the allocator or the database's mark fails in every way. Time is paused, and advances only while
-//! something waits.
+//! Tests of issuing IDs while the allocator fails, or the database that records its blocks. Time is paused, and
+//! advances only while something waits.
 
 mod headroom;
 mod namespaces;
@@ -254,7 +254,7 @@ async fn a_draw_during_the_report_on_a_block_gets_the_next_block() {
     let rig = Rig::new();
     let node = rig.node();
     rig.allocator.reports.forget_permits(tokio::sync::Semaphore::MAX_PERMITS);
-    // The third block is requested in the middle of the second. Then the report on the first block hangs.
+    // The third block is requested in the middle of the second. Then the usage report for the first block hangs.
     let drawn = node.draw_many(2 * BLOCK).await.len() as u64;
     for _ in drawn..3 * BLOCK {
         node.draw().await.unwrap();

@@ -1,4 +1,4 @@
-//! Stores the latest timeline of the database in Redis, for deployments without allocators.
+//! Stores the latest Postgres timeline (failover epoch) in Redis, for deployments without allocators.
 //!
 //! If Redis loses its data, the timeline is lost too, until a node that uses it stores it again. Nodes also work while
 //! Redis is down. They are then as safe from an old primary as nodes without Redis.
@@ -16,13 +16,15 @@ use tokio::time::{sleep, timeout};
 
 use stint_redis::server::{CHANNEL, RedisServer};
 
-/// How often the timeline is polled if no pub/sub message arrives. Some Redis services charge for each command.
+/// How often the stored Postgres timeline is polled if no pub/sub message arrives. Some Redis services charge for each
+/// command.
 const READ_INTERVAL: Duration = Duration::from_secs(10);
 /// The shortest pause between two reads of the timeline. Every pub/sub message triggers a read, but most messages are
 /// about changed links.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Timelines have 32 bits, so Lua's numbers hold them exactly. A stored value that isn't a number is ignored.
+/// Raises the stored Postgres timeline, and returns it. Timelines have 32 bits, so Lua's numbers hold them exactly. A
+/// stored value that isn't a number is ignored.
 const RAISE: &str = r"
 local stored = redis.call('TYPE', KEYS[1]).ok == 'string' and tonumber(redis.call('GET', KEYS[1])) or 0
 local new = tonumber(ARGV[1])
@@ -31,14 +33,14 @@ redis.call('SET', KEYS[1], ARGV[1])
 return new
 ";
 
-/// The highest timeline of the database, stored in Redis.
+/// The highest Postgres timeline (failover epoch), stored in Redis so that nodes recognize an old primary.
 #[derive(Debug)]
 pub struct RedisTimeline {
     server: RedisServer,
     key: String,
     raise: Script,
     announced: Arc<Notify>,
-    /// The highest timeline that this node wanted to store.
+    /// The highest Postgres timeline that this node wanted to store.
     own: AtomicU32,
 }
 

@@ -43,7 +43,7 @@ impl GeneratorFactory for CrateGenerators {
 
 impl Generator for SnowFlakeId {
     fn generate(&mut self) -> Result<u64, RolledBack> {
-        // The crate's error text is wrong: it calls a point in time a duration.
+        // Drop the error of `snowflake-rs`, whose text is wrong: it calls a point in time a duration.
         self.generate_id().map_err(|_| RolledBack)
     }
 }

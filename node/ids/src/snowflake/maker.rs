@@ -1,8 +1,8 @@
 //! Issues IDs under one worker lease: calls a generator, and returns only numbers that the lease allows.
 //!
 //! **Invariant: an ID is issued only if its timestamp and worker ID belong to the lease, and only once.** This doesn't
-//! depend on the generator or any clock. The clocks are still read before each call, because the crate's generator
-//! would busy-wait if it were asked for more numbers than a millisecond has.
+//! depend on the generator or any clock. The clocks are still read before each call, because `snowflake-rs` would
+//! busy-wait if it were asked for more numbers than a millisecond has.
 //!
 //! The generator counts from 0 in each millisecond, so at a low rate all IDs would end with the same bits, and land in
 //! one shard. The maker adds [`first_sequence`] to each number.
@@ -24,7 +24,7 @@ const LAST_SEQUENCE: u16 = (1 << SEQUENCE_BITS) - 1;
 #[derive(Debug)]
 pub(super) struct Maker {
     window: WorkerWindow,
-    /// The epoch of IDs for services. The generator and link keys always have the default one.
+    /// The epoch of the IDs that clients request. The generator and link keys always have the default one.
     epoch: Epoch,
     generator: Box<dyn Generator>,
     last: Option<IssuedId>,
@@ -85,7 +85,7 @@ impl Maker {
         self.epoch = self.epoch.min(epoch);
     }
 
-    /// The epoch of IDs for services.
+    /// The epoch of the IDs that clients request.
     pub(super) const fn epoch(&self) -> Epoch {
         self.epoch
     }
@@ -140,7 +140,7 @@ impl Maker {
 
     /// Turns a generator's number into an ID, if its contents allow it to be issued.
     fn validate(&self, number: u64) -> Result<IssuedId, Discard> {
-        // 0 fits the layout, but isn't a valid key.
+        // 0 fits the layout, but isn't a valid link key.
         let Some(Snowflake { timestamp_ms, worker, sequence }) =
             decode(number).filter(|parts| number > 0 && parts.timestamp_ms < self.epoch.end_ms())
         else {

@@ -18,8 +18,8 @@ const MEASURED_EVERY: Duration = Duration::from_secs(1);
 /// The first backoff after a failed request. It doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// How long the headroom must stay low before the next block is requested early. Just after a surge, the rate is still
-/// underestimated, and a block sized for that estimate would delay a larger block.
+/// How long the reserved IDs must stay too few for the current rate before the next block is requested early. Just
+/// after a surge, the rate is still underestimated, and a block sized for that estimate would delay a larger block.
 const SHORT_FOR: Duration = Duration::from_secs(3);
 /// The backoff after the source had no IDs left. Each retry adds an entry to the allocators' Raft log.
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(1);
@@ -117,7 +117,7 @@ impl Refill {
     }
 
     /// Whether to request the next block: when half of the current one is used, or when the reserved IDs last for less
-    /// than half the headroom, as on a node that has just started.
+    /// than half the configured time (`headroom`), as on a node that has just started.
     fn wants_block(&mut self) -> bool {
         let (pool, now) = (&self.supply.pool, self.clock.monotonic());
         let is_short = pool.has_room() && self.demand.headroom(pool.remaining()) < self.supply.options.headroom / 2;
@@ -190,7 +190,7 @@ impl Refill {
         true
     }
 
-    /// Discards all reserved IDs, because on the database's new timeline, other nodes may get the same ones.
+    /// Discards all reserved IDs, because after a database failover, other nodes may get the same ones.
     fn discard(&mut self, timeline: u32) {
         let dropped = self.supply.pool.remaining();
         self.filler.discard();

@@ -1,11 +1,11 @@
-//! Discards reserved IDs when the database changes its timeline.
+//! Discards reserved IDs after a database failover, which shows as a new Postgres timeline.
 //!
 //! A block is safe to use because the primary has recorded it. A promoted replica may lack that record, and could give
 //! the same IDs to another node. So blocks from before the promotion are not used after it.
 
 use tokio::sync::watch;
 
-/// Reports when the database has a new timeline.
+/// Reports a database failover, which shows as a new Postgres timeline.
 #[derive(Debug)]
 pub(crate) struct TimelineWatch {
     timelines: Option<watch::Receiver<Option<u32>>>,

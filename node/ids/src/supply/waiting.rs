@@ -1,8 +1,8 @@
-//! Counts the IDs for which draws are waiting, so that the next block is as large as they need, and no larger.
+//! Counts the IDs for which requests are waiting, so that the next block is as large as they need, and no larger.
 
 use parking_lot::Mutex;
 
-/// The number of IDs that all waiting draws want together.
+/// The number of IDs that all waiting requests want together.
 #[derive(Debug, Default)]
 pub(super) struct WaitingDraws(Mutex<u64>);
 

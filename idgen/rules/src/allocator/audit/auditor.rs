@@ -7,8 +7,8 @@ use super::workers::SeenWorkers;
 use super::{AuditEvent, AuditRecord};
 use crate::allocator::{Command, Creation, ImportStep, NamespaceName, PoolAction, Reply, Stamped, State};
 
-/// `Take` commands get an audit record only when the floor passes a multiple of this number. That is enough to show a
-/// namespace's progress.
+/// `Take` commands get an audit record only when the namespace's counter passes a multiple of this number. That is
+/// enough to show a namespace's progress.
 const TAKEN_PER_RECORD: u64 = 1_000_000;
 
 /// Checks the allocator's decisions against each other, independently of the code that makes them.

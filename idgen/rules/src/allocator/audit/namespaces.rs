@@ -101,12 +101,12 @@ impl SeenNamespaces {
         }
     }
 
-    /// Whether `floor` differs from the floor that the auditor knows for this namespace.
+    /// Whether `floor` differs from the namespace's next free counter, as the auditor knows it.
     pub(super) fn is_new_floor(&self, name: &NamespaceName, floor: u64) -> bool {
         self.by_name.get(name).is_none_or(|seen| seen.next() != floor)
     }
 
-    /// Records the floor after a request to raise it to at least `wanted`.
+    /// Records a namespace's next free counter, `floor`, after a request to raise it to at least `wanted`.
     pub(super) fn raise(&mut self, name: &NamespaceName, (wanted, floor): (u64, u64), violations: &mut Vec<String>) {
         let Some(seen) = self.find(name, violations) else { return };
         let next = seen.next();

@@ -10,7 +10,7 @@ use crate::scramble::ScrambleKey;
 /// A new namespace or pattern. The log stores the index of the variant, so add new ones at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Creation {
-    /// See [`Command::CreateNamespace`] and [`Command::CreateOrderedNamespace`].
+    /// A namespace of plain counters. See [`Command::CreateNamespace`] and [`Command::CreateOrderedNamespace`].
     Counter {
         /// The namespace's name.
         name: NamespaceName,
@@ -19,26 +19,26 @@ pub enum Creation {
         /// Whether the namespace's IDs rise in the order of the requests.
         ordered: bool,
     },
-    /// See [`Command::CreateShapedNamespace`].
+    /// A namespace whose IDs begin with a date or are scrambled. See [`Command::CreateShapedNamespace`].
     Shaped {
         /// The namespace's name.
         name: NamespaceName,
         /// What the namespace's IDs look like.
         shape: Shape,
-        /// The secret of a scrambled namespace.
+        /// The key that encrypts a scrambled namespace's counters into IDs.
         key: Option<ScrambleKey>,
         /// The maximum number of IDs to grant in total.
         quota: Option<u64>,
         /// The largest number of IDs in one grant.
         max_block: u64,
     },
-    /// See [`PatternAction::Create`].
+    /// A pattern such as `tickets.*`, which creates matching namespaces at their first use.
     Pattern {
-        /// The pattern without its `*`.
+        /// The pattern without its `*`, such as `tickets.`.
         prefix: NamespaceName,
         /// The settings of each namespace that the pattern creates.
         spec: NamespaceSpec,
-        /// Whether the pattern's namespaces are ordered: their IDs rise in the order of the requests.
+        /// Whether IDs rise in the order of the requests, in each namespace that the pattern creates.
         ordered: bool,
         /// The pattern creates no more namespaces once it has this many.
         max_namespaces: u32,
@@ -50,9 +50,9 @@ pub enum Creation {
         /// The namespace's settings.
         spec: NamespaceSpec,
     },
-    /// A pattern whose namespaces are compact.
+    /// A pattern such as `tickets.*` that creates compact namespaces, which never skip IDs.
     CompactPattern {
-        /// The pattern without its `*`.
+        /// The pattern without its `*`, such as `tickets.`.
         prefix: NamespaceName,
         /// The settings of each namespace that the pattern creates.
         spec: NamespaceSpec,

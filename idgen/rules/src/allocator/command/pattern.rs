@@ -1,4 +1,4 @@
-//! What operators can do with a pattern of namespaces.
+//! Commands for a pattern such as `tickets.*`, which creates matching namespaces at their first use.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ pub enum PatternAction {
     Create {
         /// The settings of each namespace that the pattern creates.
         spec: NamespaceSpec,
-        /// Whether the pattern's namespaces are ordered: their IDs rise in the order of the requests.
+        /// Whether IDs rise in the order of the requests, in each namespace that the pattern creates.
         ordered: bool,
         /// The pattern creates no more namespaces once it has this many.
         max_namespaces: u32,
@@ -20,9 +20,9 @@ pub enum PatternAction {
     SetMaxNamespaces(u32),
     /// Raises the counter at which new namespaces begin.
     RaiseFloor(u64),
-    /// Pauses the pattern, to carry over its pause when it is copied from another group.
+    /// Makes the namespaces that the pattern creates start paused. Used to copy a paused pattern from another group.
     Pause,
-    /// Resumes the pattern at this floor, which must be above all counters that its namespaces have issued. Also
-    /// resumes its namespaces that have the same range of IDs as the pattern.
+    /// Ends the pattern's pause. New namespaces start at this counter, which must be above all counters that matching
+    /// namespaces have issued. Also resumes the matching namespaces that have the same range of IDs as the pattern.
     Resume(u64),
 }

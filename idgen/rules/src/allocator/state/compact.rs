@@ -1,7 +1,8 @@
 //! Compact namespaces: ordered namespaces for numbers that people read, such as those of tickets.
 //!
-//! **Invariant: only taken IDs and an operator raise the floor of a compact namespace.** A start skips nothing, and a
-//! known loss of log entries pauses the namespace. So after a rollback that nobody notices, its IDs repeat.
+//! **Invariant: a compact namespace's counter rises only when IDs are taken or an operator raises it.** A restart skips
+//! nothing, and a known loss of log entries pauses the namespace. So after a rollback that nobody notices, its IDs
+//! repeat.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::State;
 use crate::allocator::{NamespaceName, Refusal, Reply};
 
-/// The names of the compact namespaces, and the prefixes of the compact patterns.
+/// The namespaces that never skip IDs, and the prefixes of the patterns that create such namespaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Compact {
     pub(super) namespaces: BTreeSet<NamespaceName>,
@@ -29,18 +30,19 @@ impl State {
         self.compact.namespaces.contains(name)
     }
 
-    /// The prefixes of the patterns that create compact namespaces.
+    /// The prefixes of the patterns, such as `tickets.*`, that create compact namespaces, which never skip IDs.
     pub const fn compact_patterns(&self) -> &BTreeSet<NamespaceName> {
         &self.compact.patterns
     }
 
-    /// Takes counters of a namespace without a shape. Refuses if `compact` doesn't match the namespace's kind.
+    /// Takes counters of a namespace that is neither periodic nor scrambled. Refuses if `compact` doesn't match the
+    /// namespace's kind.
     pub(super) fn take_plain(&mut self, name: &NamespaceName, count: u64, compact: bool) -> Result<Reply, Refusal> {
         self.check_plain(name)?;
         if compact == self.is_compact(name) { self.take_exactly(name, count) } else { Err(self.lacks_shape(name)) }
     }
 
-    /// Pauses all compact namespaces and patterns after a loss of log entries.
+    /// Pauses all compact namespaces and patterns after a loss of log entries, because they must not skip IDs.
     pub(super) fn pause_compact(&mut self) {
         self.recovery.paused.extend(self.compact.namespaces.iter().cloned());
         for (prefix, pattern) in &mut self.patterns {

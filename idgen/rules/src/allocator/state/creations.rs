@@ -1,4 +1,4 @@
-//! Creates namespaces and patterns that a restore may have lost.
+//! Creates namespaces and patterns safely after a restore from backup, which may have lost an earlier one of that name.
 //!
 //! **Invariant: a new namespace has skipped all IDs that it may have issued before, or is paused**, unless its creator
 //! says that it never existed.
@@ -43,7 +43,8 @@ impl State {
     }
 
     fn decide_pause(&mut self, name: &NamespaceName, spec: NamespaceSpec, never_existed: bool) {
-        // A periodic namespace skips nothing, and is paused already if its period may have begun before the loss.
+        // A namespace whose IDs begin with the date never skips IDs. It is already paused if log entries of the current
+        // day, month or year may be lost.
         let skips = !name.is_links() && self.shape(name).and_then(Shape::periodic).is_none();
         if never_existed {
             self.set_paused(name, false);
@@ -53,7 +54,7 @@ impl State {
     }
 
     /// Whether a new namespace with these settings can't skip the IDs that restores may have lost: it is too small, or
-    /// compact.
+    /// compact (not allowed to skip).
     fn cannot_skip(&self, spec: NamespaceSpec, is_compact: bool) -> bool {
         if is_compact { self.restores.skipped > 0 } else { !Namespace::new(spec).catch_up(self.restores) }
     }

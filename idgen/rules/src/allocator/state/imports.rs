@@ -1,6 +1,6 @@
 //! Exports the state, and imports the export of another group.
 //!
-//! **Invariant: an import skips what the restore of a copy of the same age would skip.** It takes several commands.
+//! **Invariant: an import skips as many IDs as the restore of an equally old backup would.** It takes several commands.
 //! Until the last one, no namespace is created and no worker ID is leased, because a later step may still import them.
 
 use serde::{Deserialize, Serialize};

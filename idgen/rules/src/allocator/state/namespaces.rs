@@ -1,4 +1,4 @@
-//! Creates and updates namespaces, takes counters from them, and raises their floors.
+//! Creates and updates namespaces, takes counters from them, and raises their floors (next free counters).
 
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ pub(super) struct Settings {
 pub(super) enum Order {
     Blocks,
     Ordered,
-    /// Ordered, and without skips.
+    /// IDs rise in the order of the requests, and restarts and restores skip none.
     Compact,
 }
 
@@ -66,22 +66,23 @@ impl State {
         if !spec.is_servable() {
             return Err(Refusal::BadSpec);
         }
-        // A shaped namespace must not match a pattern: if a restore lost the namespace, the pattern would recreate it
-        // as a plain counter.
+        // A periodic or scrambled namespace must not match a pattern such as `tickets.*`: if a restore lost the
+        // namespace, the pattern would recreate it as a plain counter.
         if let Some((prefix, _)) = self.covering(name).filter(|_| shape.is_some()) {
             return Err(Refusal::ShapeInPattern(prefix.clone()));
         }
         self.check_room(name)?;
         let mut namespace = Namespace::new(spec);
-        // A new `links` doesn't catch up with earlier restores. The database tracks which link keys were issued, and
-        // nodes refuse a `links` that has skipped without the database knowing.
+        // A new namespace skips the IDs that earlier restores may have lost, but `links` doesn't: the database tracks
+        // which link keys were issued, and nodes refuse a `links` that has skipped without the database knowing.
         if !name.is_links() && !compact && shape.and_then(Shape::periodic).is_none() {
             namespace.catch_up(self.restores);
         }
         Ok(self.add_namespace(name, namespace, order))
     }
 
-    /// Adds a namespace that doesn't exist yet. It inherits the floor and the pause of its pattern.
+    /// Adds a namespace that doesn't exist yet. If it matches a pattern such as `tickets.*`, it starts at the pattern's
+    /// counter, and is paused if the pattern is.
     pub(super) fn add_namespace(&mut self, name: &NamespaceName, mut namespace: Namespace, order: Order) -> Reply {
         let prefix = self.covering(name).map(|(prefix, _)| prefix.clone());
         if let Some(pattern) = prefix.and_then(|prefix| self.patterns.get_mut(&prefix)) {
@@ -138,7 +139,7 @@ impl State {
         namespace.take_exactly(name, count).map(Reply::Taken)
     }
 
-    /// Raises a namespace's floor. Skipped IDs were never granted, so the totals don't change.
+    /// Raises a namespace's floor, its next free counter. Skipped IDs were never granted, so the totals don't change.
     pub(super) fn raise_floor(&mut self, name: &NamespaceName, floor: u64) -> Result<Reply, Refusal> {
         let namespace = self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         namespace.raise_floor(floor)?;
@@ -195,7 +196,7 @@ impl Namespace {
         Ok(range)
     }
 
-    /// Takes the next counters and raises the floor above them: at most `want`, and at most one block.
+    /// Takes the next counters and marks them as granted: at most `want`, and at most one block.
     pub(super) fn take_range(&mut self, name: &NamespaceName, want: u64) -> Result<IdRange, Refusal> {
         let left = self.spec.counter_limit().saturating_sub(self.floor);
         if left == 0 {

@@ -42,7 +42,7 @@ const _: () = assert!(MAX_IDS_AT_ONCE < RESTORED && BUCKETS[1].per_ms + PER_MS <
 pub struct Pace {
     /// The state's record of restores when the buckets were created. A further restore resets the buckets.
     restores: Restores,
-    /// The tokens that restores have used up by skipping IDs. Each namespace's buckets start without them.
+    /// The tokens charged for the IDs that restores have skipped. Each namespace's buckets start that much emptier.
     skipped: Taken,
     namespaces: BTreeMap<NamespaceName, Taken>,
 }
@@ -58,8 +58,8 @@ impl Pace {
     /// Creates the buckets for a leader that has applied all entries of earlier terms. `monotonic` is the time of a
     /// clock that never goes back, the same clock for all calls.
     pub fn new(state: &State, monotonic: Duration) -> Self {
-        // The same backup may be restored again, and then skips only what the time between both restores adds. So
-        // skipped IDs are taken from the buckets like granted ones.
+        // Skipped IDs cost tokens like granted IDs. A second restore of the same backup skips only slightly further
+        // than the first did, and must still pass all IDs that were granted in between.
         let restores = state.restores;
         let skipped = Taken { ids: [0; 2], at_ms: restores.at_ms }.plus(restores.skipped).refilled(state.clock_ms);
         Self { restores, skipped: Taken { at_ms: millis(monotonic), ..skipped }, namespaces: BTreeMap::new() }
@@ -75,7 +75,8 @@ impl Pace {
         if ids > MAX_IDS_AT_ONCE {
             return Some(Reply::Refused(Refusal::TooManyAtOnce(MAX_IDS_AT_ONCE)));
         }
-        // An unknown namespace has buckets too, because an earlier command of the same entry may create it.
+        // Evict the buckets of unknown namespaces. Such names get buckets too, because an earlier command of the same
+        // log entry may create them.
         if self.namespaces.len() > 2 * MAX_NAMESPACES as usize {
             self.namespaces.retain(|name, _| state.namespaces.contains_key(name));
         }

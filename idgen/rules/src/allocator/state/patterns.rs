@@ -1,4 +1,4 @@
-//! Patterns such as `tickets.*`, whose namespaces begin at their first use.
+//! Patterns such as `tickets.*`: a namespace with a matching name is created at its first use.
 //!
 //! **Invariant: a new namespace begins where it would be if it had always existed, unused.** A restored copy may lack a
 //! namespace that has issued IDs. So each pattern has an unused namespace as its template, which takes every skip and
@@ -14,22 +14,22 @@ use super::skips::Gap;
 use super::{MAX_NAMESPACES, State};
 use crate::allocator::{NamespaceName, NamespaceSpec, NamespaceTotals, PatternAction, Refusal, Reply};
 
-/// The maximum number of patterns.
+/// The maximum number of namespace patterns, such as `tickets.*`.
 pub const MAX_PATTERNS: u32 = 100;
 
-/// The current state of a pattern.
+/// The current state of a pattern such as `tickets.*`, which creates matching namespaces at their first use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PatternStatus {
-    /// The pattern without its `*`. It ends with `.`, `-` or `_`.
+    /// The pattern without its `*`, such as `tickets.`. It ends with `.`, `-` or `_`.
     pub prefix: NamespaceName,
     /// The settings of each namespace that the pattern creates.
     pub spec: NamespaceSpec,
-    /// Whether the pattern's namespaces are ordered: their IDs rise in the order of the requests.
+    /// Whether IDs rise in the order of the requests, in each namespace that the pattern creates.
     pub ordered: bool,
     /// The counter at which the pattern's new namespaces start.
     pub floor: u64,
-    /// Whether the pattern's new namespaces start paused, until an operator sets a floor.
+    /// Whether the pattern's new namespaces start paused, until an operator says at which ID they can safely start.
     pub paused: bool,
     /// How many namespaces match the pattern.
     pub namespaces: u32,
@@ -95,13 +95,14 @@ impl Pattern {
         self.max_namespaces.saturating_sub(self.namespaces)
     }
 
-    /// Makes the template skip the IDs that a restore may have lost. Pauses the pattern if too few IDs are left.
+    /// Makes the pattern's future namespaces skip the IDs that a restore may have lost. Pauses the pattern if too few
+    /// IDs are left.
     pub(super) fn skip_gap(&mut self, prefix: &NamespaceName, gap: Gap) {
         self.paused = self.paused || !self.template.skip_gap(prefix, gap);
     }
 
-    /// Raises a new namespace's floor to the pattern's floor, even if their settings differ. Returns whether the
-    /// namespace must start paused.
+    /// Makes a new namespace skip the IDs that its pattern has skipped, even if their settings differ. Returns whether
+    /// the namespace must start paused.
     pub(super) fn pass_on(&self, namespace: &mut Namespace) -> bool {
         let Namespace { spec, floor, .. } = self.template;
         if floor == spec.start {
@@ -123,12 +124,12 @@ impl State {
         self.patterns.iter().map(|(prefix, pattern)| pattern.status(prefix))
     }
 
-    /// The pattern that covers this name, whether there is such a namespace or not.
+    /// The pattern, such as `tickets.*`, that matches this name, whether there is such a namespace or not.
     pub fn pattern_of(&self, name: &NamespaceName) -> Option<PatternStatus> {
         self.covering(name).map(|(prefix, pattern)| pattern.status(prefix))
     }
 
-    /// The prefix of the pattern that covers this name.
+    /// The prefix of the pattern that matches this name: `tickets.` for the pattern `tickets.*`.
     pub fn prefix_of(&self, name: &NamespaceName) -> Option<&NamespaceName> {
         self.covering(name).map(|(prefix, _)| prefix)
     }
@@ -220,7 +221,7 @@ impl State {
         Ok(reply)
     }
 
-    /// Checks a new pattern, and counts the namespaces that it already has.
+    /// Checks a new pattern, and counts the existing namespaces whose names match it.
     pub(super) fn admit_pattern(&self, prefix: &NamespaceName, pattern: Pattern) -> Result<Pattern, Refusal> {
         if !PatternStatus::is_prefix(prefix) || pattern.template.check().is_err() {
             return Err(Refusal::BadSpec);

@@ -28,7 +28,7 @@ const MAX_POOL_HOLDERS: usize = 256;
 pub struct WorkerPools {
     /// All pools: `snowflake` first, then the others sorted by name.
     pub pools: Vec<PoolStatus>,
-    /// The epoch of the Snowflake IDs for services, and the former ones.
+    /// The current and former epochs of the Snowflake IDs that clients get.
     pub epochs: Epochs,
 }
 
@@ -49,7 +49,7 @@ pub struct PoolStatus {
     pub former_until_ms: Option<u64>,
 }
 
-/// A lease that blocks a worker ID, for display. It lacks the holder's number, with which one could release it.
+/// A lease that blocks a worker ID, for display. It omits the holder's ID, which would let anyone release it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PoolLease {
@@ -98,7 +98,7 @@ impl State {
         Some(leases.collect())
     }
 
-    /// Whether `command` may be the first in the log that versions without pools can't read.
+    /// Whether `command` is the first to use pools of worker IDs or the epoch. Older versions can't read such commands.
     pub fn is_first_for_pools(&self, command: &Command) -> bool {
         matches!(command, Command::Pool { .. } | Command::MoveEpoch { .. }) && self.pools == Pools::default()
     }

@@ -29,7 +29,7 @@ pub(super) struct Recovery {
 }
 
 impl State {
-    /// Whether the namespace grants no IDs until an operator names its floor.
+    /// Whether the namespace grants no IDs until an operator says at which ID it can safely continue.
     pub fn is_paused(&self, name: &NamespaceName) -> bool {
         self.recovery.paused.contains(name)
     }
@@ -59,7 +59,8 @@ impl State {
         !(self.shaped.is_empty() && self.patterns.is_empty())
     }
 
-    /// Resumes or pauses a namespace. A pause set here needs an operator's floor: a new period doesn't end it.
+    /// Resumes or pauses a namespace. Only an operator can end a pause set here, even if the namespace's counter
+    /// restarts each day, month or year.
     pub(super) fn set_paused(&mut self, name: &NamespaceName, is_paused: bool) {
         if is_paused {
             self.recovery.paused.insert(name.clone());
@@ -139,8 +140,8 @@ impl State {
             self.delay_leases();
         }
         self.restores.at_ms = self.restores.at_ms.min(now_ms);
-        // If a restore happened while the clock was ahead, the periods of the lost numbers are unknown. Then a new
-        // period must not end the pause.
+        // If a restore happened while the clock was ahead, the dates in the lost IDs are unknown. Then a paused
+        // namespace must not resume by itself on the next day, month or year.
         for shaped in self.shaped.values_mut() {
             shaped.lost_before_ms.take_if(|lost_ms| *lost_ms > now_ms);
         }

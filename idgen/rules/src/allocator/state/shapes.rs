@@ -1,9 +1,9 @@
-//! Creates periodic and scrambled namespaces, and takes numbers of a period.
+//! Namespaces with a *shape*: periodic (IDs begin with the day, month or year) or scrambled (IDs are encrypted).
 //!
 //! **Invariant: a periodic or scrambled namespace gives counters only to the commands for its shape.** A node that
 //! knows no shapes would issue the counters as they are.
 //!
-//! A periodic namespace has one floor for all periods, which only rises. So no clock can make it repeat a number.
+//! A periodic namespace has one counter for all periods, which only rises. So no clock can make it repeat a number.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ use crate::scramble::ScrambleKey;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Shaped {
     pub(super) shape: Shape,
-    /// The secret of a scrambled namespace. `None` for a periodic namespace.
+    /// The key that encrypts a scrambled namespace's counters into IDs. `None` for a periodic namespace.
     pub(super) key: Option<ScrambleKey>,
     /// For a periodic namespace that is paused: the Unix millisecond before which all lost numbers were issued, if that
     /// is known. The pause ends in the first period that begins later.
@@ -36,22 +36,22 @@ impl Shaped {
 }
 
 impl State {
-    /// The shape of a namespace. `None` if its IDs are plain counters.
+    /// Whether a namespace's IDs begin with a date or are scrambled. `None` if they are plain counters.
     pub fn shape(&self, name: &NamespaceName) -> Option<&Shape> {
         self.shaped.get(name).map(|shaped| &shaped.shape)
     }
 
-    /// The namespaces that have a shape, sorted by name.
+    /// The namespaces whose IDs begin with a date or are scrambled, sorted by name.
     pub fn shapes(&self) -> impl Iterator<Item = (&NamespaceName, &Shape)> {
         self.shaped.iter().map(|(name, shaped)| (name, &shaped.shape))
     }
 
-    /// The secret of a scrambled namespace.
+    /// The key that encrypts a scrambled namespace's counters into IDs.
     pub fn scramble_key(&self, name: &NamespaceName) -> Option<ScrambleKey> {
         self.shaped.get(name)?.key
     }
 
-    /// Whether `period` ends the pause of a periodic namespace, because it began after the loss of log entries.
+    /// Whether a paused namespace may resume in this day, month or year, because it began after log entries were lost.
     pub fn period_ends_pause(&self, name: &NamespaceName, period: Period) -> bool {
         let lost_before_ms = self.shaped.get(name).and_then(|shaped| shaped.lost_before_ms);
         lost_before_ms.is_some_and(|lost_ms| period.begins_ms > lost_ms.saturating_add(MAX_DRIFT_MS))
@@ -99,7 +99,7 @@ impl State {
         Ok(reply)
     }
 
-    /// Takes the next `count` numbers of the period, or none.
+    /// Takes the next `count` IDs of this day, month or year: all of them or none.
     pub(super) fn take_in_period(
         &mut self,
         name: &NamespaceName,
@@ -134,8 +134,8 @@ impl State {
         Ok(Reply::Taken(range))
     }
 
-    /// Pauses all periodic namespaces after a loss, because they have no room to skip. If `knows_time`, the clock can
-    /// be trusted, so the lost numbers belong to no later period than the current one.
+    /// After a loss of log entries, pauses all namespaces whose IDs begin with the date, because a period has too few
+    /// IDs to skip. If `knows_time`, the clock can be trusted, so no lost ID belongs to a future period.
     pub(super) fn pause_periodic(&mut self, knows_time: bool) {
         for (name, shaped) in self.shaped.iter_mut().filter(|(_, shaped)| shaped.is_periodic()) {
             let needs_floor = !self.recovery.paused.insert(name.clone()) && shaped.lost_before_ms.is_none();

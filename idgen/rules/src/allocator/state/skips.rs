@@ -55,7 +55,7 @@ pub(super) struct Restores {
     pub(super) at_ms: u64,
     /// How many IDs restores have skipped, based on the age of their backups.
     pub(super) skipped: u64,
-    /// The IDs that repairs have skipped in addition.
+    /// The additional IDs skipped by repairs, which assume that the oldest possible backup was restored.
     pub(super) repaired: u64,
 }
 
@@ -83,24 +83,25 @@ impl Restores {
 }
 
 impl State {
-    /// The age of a copy from `time_ms`. 0 stands for the oldest possible copy.
+    /// The age of a backup made at `time_ms`. 0 stands for the oldest possible backup.
     pub(super) const fn age_ms(&self, time_ms: u64) -> u64 {
         self.clock_ms.saturating_sub(if time_ms == 0 { OLDEST_COPY_MS } else { time_ms })
     }
 
-    /// Raises the floor of every namespace above the IDs that may have been granted since `last_ms`, the timestamp of
-    /// the previous entry.
+    /// Makes every namespace skip the IDs that may have been granted since `last_ms`, the timestamp of the previous
+    /// entry.
     pub(super) fn skip_ahead(&mut self, last_ms: u64, restored: bool) -> Reply {
         let since_ms = self.clock_ms.saturating_sub(last_ms);
         let links = NamespaceName::links();
-        // Paused namespaces with a shape or pattern don't skip, because an operator will set their floor. Other paused
-        // namespaces still skip, so that existing log entries replay with the same result.
+        // Paused namespaces skip no IDs if they are periodic, scrambled or match a pattern: an operator will say where
+        // they continue. Other paused namespaces still skip, so that existing log entries replay with the same result.
         let is_new_kind = |name: &&NamespaceName| self.shaped.contains_key(*name) || self.covering(name).is_some();
         let unskipped: BTreeSet<_> =
             self.paused().iter().filter(is_new_kind).chain(&self.compact.namespaces).cloned().collect();
         for (name, namespace) in self.namespaces.iter_mut().filter(|(name, _)| !unskipped.contains(*name)) {
             let forgotten = if *name == links { forgotten_links } else { forgotten_ids };
-            // Periodic namespaces don't skip: that would use up much of a period, or reach into a later period.
+            // Namespaces whose IDs begin with the date don't skip: that would use up much of the day, month or year, or
+            // reach into a later one.
             if self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic()) {
                 namespace.skip(forgotten(since_ms, restored), restored);
             }
@@ -123,8 +124,8 @@ impl State {
         self.skip_ahead(last_ms, true)
     }
 
-    /// Skips like a restore, and in addition as far as the oldest possible backup would. An older backup skips further
-    /// than a newer backup, whose data can't show that the older backup was restored before.
+    /// Skips IDs like a restore, plus as many as the restore of the oldest possible backup would. This is needed if an
+    /// older backup was restored before: that restore skipped further, and the current data has no record of it.
     pub(super) fn repair(&mut self, last_ms: u64) -> Reply {
         let reply = self.restore(last_ms);
         let ids = forgotten_ids(self.clock_ms.saturating_sub(OLDEST_COPY_MS), true);
@@ -144,8 +145,8 @@ impl State {
 }
 
 impl Namespace {
-    /// Makes a new namespace skip what it would have skipped if the restored copies had contained it. Returns
-    /// whether it had room for all of that.
+    /// Makes a new namespace skip as many IDs as earlier restores have skipped in existing namespaces. Returns whether
+    /// it had enough IDs for that.
     pub(super) fn catch_up(&mut self, restores: Restores) -> bool {
         self.skip_if_there_is_room(restores.skipped) & self.skip_if_there_is_room(restores.repaired)
     }
@@ -153,7 +154,7 @@ impl Namespace {
     /// Skips the IDs that a restore may have lost. Returns `false` and changes nothing if too few IDs are left.
     pub(super) fn skip_gap(&mut self, name: &NamespaceName, gap: Gap) -> bool {
         if name.is_links() {
-            // `links` always skips and never pauses, because no operator could know a safe floor for it.
+            // `links` always skips and never pauses, because no operator could know at which link key to resume.
             self.skip(gap.links, true);
             return true;
         }

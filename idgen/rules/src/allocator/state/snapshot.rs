@@ -14,9 +14,11 @@ use v1::StateV1;
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
 const STATE_VERSION: u8 = 8;
 
-/// The snapshot version written while nothing is compact, so that older members can read it.
+/// The snapshot version written while no namespace or pattern is compact (never skips IDs), so that older members can
+/// read it.
 const UNCOMPACT_VERSION: u8 = 7;
-/// The snapshot version written while there are no shapes or patterns, so that older members can read it.
+/// The snapshot version written while there are no periodic or scrambled namespaces and no patterns, so that older
+/// members can read it.
 const UNSHAPED_VERSION: u8 = 6;
 /// The snapshot version written while [`Recovery`] is empty, so that older members can read it.
 const UNRECOVERED_VERSION: u8 = 5;

@@ -1,4 +1,4 @@
-//! Nodes with an allocator that isn't replicated and fails when a test tells it to. The lane's mark is in memory.
+//! Nodes with an allocator that isn't replicated and fails when a test tells it to. The database is a fake.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ pub(crate) struct TestAllocator {
     requests: Mutex<Vec<(HolderId, u64)>>,
 }
 
-/// An in-memory fake of the database row with the Raft lane's high-water mark.
+/// An in-memory fake of the database row that records how far the allocators' link keys are used.
 #[derive(Debug)]
 pub(crate) struct TestFence {
     lane: Mutex<LaneMark>,
@@ -175,7 +175,7 @@ impl TestFence {
         self.lane.lock().mark
     }
 
-    /// Lets another source claim the lane.
+    /// Makes the database say that the link keys belong to another group of allocators.
     pub(crate) fn take_over(&self) {
         "two".clone_into(&mut self.lane.lock().source);
     }
@@ -290,7 +290,7 @@ impl Rig {
 }
 
 impl Node {
-    /// Draws the next key. Returns its counter in the Raft lane.
+    /// Takes the next link key. Returns its index in the allocators' range of keys.
     pub(crate) async fn draw(&self) -> Result<u64, IdError> {
         self.ids.next_key().await.map(counter)
     }
@@ -305,7 +305,7 @@ impl Node {
         drawn
     }
 
-    /// How many draws had to wait.
+    /// How many requests had to wait for a block of IDs.
     pub(crate) fn stalls(&self) -> u64 {
         let text = self.metrics.render();
         let line = text.lines().find_map(|line| line.strip_prefix("stint_id_stalls_total "));

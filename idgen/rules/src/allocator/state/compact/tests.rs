@@ -1,4 +1,4 @@
-//! Compact namespaces across starts, losses and imports.
+//! Tests compact namespaces, which never skip IDs, across restarts, lost log entries and imports.
 
 use super::*;
 use crate::allocator::{Command, Creation, Loss, NamespaceSpec, PatternAction, Stamped};

@@ -1,4 +1,4 @@
-//! Patterns. Each step also passes the audit and a snapshot.
+//! Tests of namespace patterns such as `tickets.*`. Each step is also audited, and round-tripped through a snapshot.
 
 use super::super::recovery::tests::{Group, name};
 use super::*;
@@ -20,7 +20,7 @@ fn create(group: &mut Group, prefix: &str, spec: NamespaceSpec, max_namespaces: 
     act(group, prefix, PatternAction::Create { spec, ordered: false, max_namespaces }).map(|status| status.namespaces)
 }
 
-/// Begins the namespace, and returns the first ID of a new block.
+/// Creates the namespace from its pattern, and returns the first ID of a new block.
 fn first_use(group: &mut Group, text: &str) -> Result<u64, Refusal> {
     if let Reply::Refused(refusal) = group.apply(Command::BeginNamespace { name: name(text) }) {
         return Err(refusal);

@@ -34,7 +34,7 @@ impl Records {
 
 impl NamespaceRecords {
     /// The counters, numbers and times of grants must all rise in the same order. The grants must lie below the
-    /// namespace's floor, and can't contain more IDs than its totals.
+    /// namespace's next free counter, and can't contain more IDs than its totals.
     fn check(&self, namespace: &Namespace, now_ms: u64) -> Result<(), &'static str> {
         if self.ended.len() > MAX_ENDED_PER_NAMESPACE {
             return Err("a namespace has too many ended grants");
@@ -51,7 +51,7 @@ impl NamespaceRecords {
                 return Err("a grant's time is not between those of its neighbours");
             }
             (last, end, at_ms) = (id, range.end(), grant.granted_at_ms.max(at_ms));
-            // The ranges are disjoint and lie below the floor, so the sums can't overflow.
+            // The ranges are disjoint and lie below the namespace's next free counter, so the sums can't overflow.
             match fate {
                 GrantFate::Live => sums.live += range.len(),
                 GrantFate::Lost => sums.lost += range.len(),

@@ -1,4 +1,5 @@
-//! Pauses, raised limits, a clock that is set back, and imports. Each step also passes the audit and a snapshot.
+//! Tests of paused namespaces, raised limits, clock resets and imports. Each step is also audited, and round-tripped
+//! through a snapshot.
 
 use super::*;
 use crate::allocator::{Auditor, Command, Creation, HolderId, NamespaceSpec, PoolAction, Stamped, WorkerLease};

@@ -1,4 +1,4 @@
-//! Periodic and scrambled namespaces. Each step also passes the audit and a snapshot.
+//! Periodic and scrambled namespaces. Each step is also audited, and round-tripped through a snapshot.
 
 use super::super::recovery::tests::{Group, name};
 use super::*;
