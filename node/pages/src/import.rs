@@ -26,7 +26,7 @@ use stint_api::http::html::format::number;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::{Api, RequestId};
-use stint_import::Domains;
+use stint_import::{Domains, Outcome};
 use stint_model::domain::access::Caller;
 use stint_model::domain::permit::WriteLinks;
 use stint_model::domain::timestamp::UnixMs;
@@ -124,7 +124,12 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     // Charge the memory of the parsed rows, because a compressed workbook can expand far beyond its file size.
     account::charge_body(&api.capacity.memory, reading.as_ref().map_or(0, Reading::weight))?;
     match reading {
-        Ok(reading) if reading.doubts.is_empty() && upload.confirmed == upload.choices.fingerprint() => {
+        Ok(mut reading) if reading.doubts.is_empty() && upload.confirmed == upload.choices.fingerprint() => {
+            // As in the preview, a later row gets the name if the server refuses the first row that wants it.
+            if reading.outcomes.iter().any(|it| matches!(it, Some(Outcome::Refused(refusal)) if refusal.status == 409))
+            {
+                results::dry_run(api, creator.clone(), &request_id, &mut reading).await;
+            }
             Ok(page(StatusCode::OK, &results::import(api, layout(), creator, &request_id, upload, &reading).await))
         }
         mut reading => {

@@ -228,3 +228,14 @@ async fn a_row_that_points_at_another_one_is_shown_and_imported_as_its_name() {
     assert!(results(&done).contains(&format!(r#""2","{base}/when""#)), "{}", results(&done));
     assert_eq!((person.links().await, &*person.client.location("when").await), (1, "https://example.com/open"));
 }
+
+#[tokio::test]
+async fn a_row_that_the_server_refuses_leaves_its_name_to_the_next_row() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let file = "url,alias\nhttp://192.168.0.1/,same\nhttps://example.com/ok,same\nhttps://example.com/late,same\n";
+    let preview = person.submit(&[("file", file)]).await;
+    says(&preview, 200, "1 link can be imported");
+    says(&person.confirm(&preview, &[]).await, 200, "Imported 1 link");
+    assert_eq!(person.client.location("same").await, "https://example.com/ok");
+}
