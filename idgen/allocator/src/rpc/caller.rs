@@ -89,7 +89,7 @@ impl Incarnation {
         format!("{}-{}", self.node_id, self.incarnation)
     }
 
-    /// Parses the result of `text`.
+    /// Parses a member's number and its data directory's identity, joined by a hyphen.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (node_id, incarnation) = text.split_once('-')?;
         let node_id = node_id.parse().ok()?;

@@ -184,7 +184,7 @@ pub enum Refusal {
     /// The reported position is outside the grant.
     #[error("the position {used_to} is outside the grant")]
     OutsideGrant {
-        /// The reported position.
+        /// The counter up to which the node claims to have used its block.
         used_to: u64,
     },
     /// The requested floor (next free counter) lies beyond the end of the namespace.

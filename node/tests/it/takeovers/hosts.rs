@@ -162,7 +162,7 @@ fn histories(seeds: std::ops::Range<u64>) -> Vec<History> {
     seeds.map(|seed| History { seed, random: seed, ..History::default() }).collect()
 }
 
-/// Takes further steps on this node. With `is_same_node`, a host is registered first.
+/// Continues each random history of link edits. With `is_same_node`, the next of `HOSTS` is registered first.
 async fn advance(histories: Vec<History>, admin: &Client, domains: usize, is_same_node: bool) -> Vec<History> {
     if is_same_node && domains > 1 {
         register(admin, HOSTS[domains - 1], &json!({})).await;

@@ -31,7 +31,7 @@ enum Step {
     Draws { holder: usize, count: usize },
 }
 
-/// A holder's wall clock, monotonic clock and generator clock.
+/// A simulated node's clocks: the wall clock, the monotonic clock, and the time that its Snowflake generator reads.
 #[derive(Debug, Default)]
 struct HolderClock(Mutex<Times>);
 

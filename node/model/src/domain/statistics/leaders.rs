@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use stint_idgen::Key;
 
-/// How many links a day keeps.
+/// The length of a day's list of most clicked links.
 pub const MAX_LEADERS: usize = 100;
 
 /// Links and their clicks, the most first.
