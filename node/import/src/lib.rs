@@ -11,7 +11,6 @@
 mod address;
 mod field;
 mod formats;
-pub mod formula;
 mod hint;
 mod links;
 mod plan;

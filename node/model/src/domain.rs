@@ -28,6 +28,7 @@ pub mod search_text;
 pub mod short_domain;
 pub mod social;
 pub mod sparse;
+pub mod spreadsheet;
 pub mod statistics;
 pub mod target_url;
 pub mod time_zone;

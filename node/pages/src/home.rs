@@ -14,6 +14,7 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::Problem;
 use stint_api::http::extract::{Query, SingleLinkCreator};
+use stint_api::http::find_link::find;
 use stint_api::http::html::form::{
     LARGEST_FORM, parse_fields, read_fields, refuse_other_session, refuse_other_sites, signed_out,
 };
@@ -31,7 +32,6 @@ use stint_model::ports::entropy::random_128;
 use super::link_form::{Editor, LinkForm};
 use super::qr::ShortLink;
 use super::{domain_choice, links};
-use crate::find_link::find;
 
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/", get(show).post(shorten)).route("/ui/new", get(show_form).post(shorten))

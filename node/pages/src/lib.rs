@@ -9,7 +9,6 @@ mod changes;
 mod cluster;
 mod domain_choice;
 mod domains;
-mod find_link;
 mod home;
 mod ids;
 mod import;

@@ -13,6 +13,7 @@ use axum::routing::get;
 use serde::de::IgnoredAny;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Name, Query};
+use stint_api::http::find_link::find;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::format::{self, day};
 use stint_api::http::html::layout::{Layout, Section, page};
@@ -32,7 +33,6 @@ use super::bin;
 use super::qr::{Look, ShortLink, file_name, inactive_reason};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
-use crate::find_link::find;
 
 /// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired
 /// session redirects back to that path.

@@ -14,6 +14,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use stint_api::http::error::Problem;
+use stint_api::http::find_link::find;
 use stint_api::http::html::format::{number, without_scheme};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
@@ -29,7 +30,6 @@ use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
 use super::qr::{Existing, ShortLink, inactive_reason};
-use crate::find_link::find;
 
 /// How many links a page shows.
 const PAGE: usize = 50;

@@ -12,6 +12,7 @@ use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
+use stint_api::http::find_link::find;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::format::without_scheme;
 use stint_api::http::html::layout::{Layout, Section, page};
@@ -25,7 +26,6 @@ use stint_service::shared_stats::Shown;
 use url::form_urlencoded::byte_serialize;
 
 use super::statistics::{Audience, Statistics, StatisticsQuery};
-use crate::find_link::find;
 
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/shared", post(change)).route("/ui/shared/{secret}", get(show))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::MAX_RESTORED_CLICKS;
+use stint_model::domain::spreadsheet::unquote;
 
 use super::campaign;
 use super::domains::{Group, Placed};
@@ -16,7 +17,6 @@ use super::options::Options;
 use super::row::{Origin, Row};
 use super::update::{fields_of_cells, mark_as_update};
 use crate::field::{Field, plain};
-use crate::formula::unquote;
 use crate::plan::UNCALCULATED;
 use crate::plan::cells::{Unclear, count, flag, is_any, is_placeholder};
 use crate::plan::columns::{Column, Mapping};

@@ -2,13 +2,13 @@
 
 use serde_json::{Map, Value, json};
 use stint_model::domain::hosts::{is_private, is_shortener};
+use stint_model::domain::spreadsheet::unquote;
 use stint_model::domain::target_url::TargetUrl;
 
 use super::campaign;
 use super::labels::{fit_notes, fit_tags, fit_title, one_line};
 use super::notes::Note;
 use crate::field::Field;
-use crate::formula::unquote;
 use crate::plan::cells::{DELETED, STOPPED, WORKING, flag, is_any, list, redirect_status};
 use crate::plan::columns::Column;
 use crate::plan::products::Product;

@@ -12,9 +12,9 @@ use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::format::{number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
 use stint_api::http::new_links::drafts::{Made, create_rows};
-use stint_api::http::spreadsheet::{safe, safe_url};
 use stint_api::http::state::{Api, RequestId};
 use stint_import::{Change, Forecast, Options, Outcome, Row, Summary};
+use stint_model::domain::spreadsheet::{safe, safe_url};
 use stint_model::ports::entropy::random_128;
 use stint_service::creator::Creator;
 

@@ -12,6 +12,7 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Name, Query};
+use stint_api::http::find_link::find;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
@@ -27,7 +28,6 @@ use url::form_urlencoded::Serializer;
 use super::{Head, find_live, go};
 use crate::bin;
 use crate::changes::{Event, events_after, label};
-use crate::find_link::find;
 use crate::link_form::{Editor, LinkForm};
 use crate::qr::Look;
 

@@ -15,12 +15,12 @@ use stint_api::http::account;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::unknown_key;
 use stint_api::http::html::session::Session;
-use stint_api::http::spreadsheet::{safe, safe_url};
 use stint_api::http::state::Api;
 use stint_api::http::wire::rules::RuleBody;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::{RedirectOptions, RedirectStatus};
+use stint_model::domain::spreadsheet::{safe, safe_url};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::filter::{Filter, MANY};

@@ -7,6 +7,7 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::permit::{Permit, WriteLinks};
 use stint_model::domain::social::SocialChange;
+use stint_model::domain::spreadsheet::safe_url;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::link_store::{Edit, Expected, LinkChange, Rename};
 
@@ -113,8 +114,7 @@ impl FieldSet {
 
 /// "Save as CSV" writes `;=` as `%3B=`, so that no spreadsheet sees a formula. Importing that isn't an edit.
 fn is_escaped_copy(new: &TargetUrl, old: &TargetUrl) -> bool {
-    let escape = |url: String, sign| url.replace(&format!(";{sign}"), &format!("%3B{sign}"));
-    "=+-@".chars().fold(old.to_string(), escape) == new.as_str()
+    safe_url(old.as_str()) == new.as_str()
 }
 
 /// Unknown names are left out.

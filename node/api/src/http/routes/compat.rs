@@ -25,9 +25,9 @@ use stint_service::keys::tokens::{Holder, TokenError};
 use stint_service::limits::Allowance;
 use stint_service::links::LinkError;
 
-use super::links;
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind, Wording};
+use crate::http::find_link;
 use crate::http::limits::{Sender, add_allowance_headers};
 use crate::http::state::Api;
 use crate::problem::links::refused;
@@ -59,7 +59,7 @@ fn admit_guess(api: &Api, request: &Parts, holder: &Holder) -> Result<(), Proble
 async fn find(api: &Api, request: &Parts, holder: &Holder, names: NameSet, name: &str) -> Result<Link, Problem> {
     admit_guess(api, request, holder)?;
     let reader = holder.reader()?;
-    links::find(api, &unique_name(api, holder, names, name).await?, &reader).await
+    find_link::find(api, &unique_name(api, holder, names, name).await?, &reader).await
 }
 
 /// Resolves a name on a further short domain to the link's generated code, which is unique across domains.

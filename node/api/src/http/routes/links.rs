@@ -18,8 +18,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use stint_model::domain::access::Scope;
-use stint_model::domain::link::Link;
-use stint_model::domain::permit::{Permit, ReadLinks};
 use stint_service::create::CreatedLink;
 use stint_service::links::ChangeRequest;
 
@@ -27,6 +25,7 @@ use self::versions::{IfMatch, etag, expected};
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, Name, OnDomain, SingleLinkCreator};
+use crate::http::find_link::find;
 use crate::http::limits::add_allowance_headers;
 use crate::http::new_links::create;
 use crate::http::state::Api;
@@ -184,9 +183,4 @@ pub(crate) async fn delete_link(
     let sender = authenticated.permit()?;
     api.links.delete(&code, expected(&headers), &sender).await.map_err(|error| refused(error, sender.caller))?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// The link with this code or alias, if the reader may see it.
-pub(crate) async fn find(api: &Api, code: &str, reader: &Permit<ReadLinks>) -> Result<Link, Problem> {
-    api.links.get(code, reader).await.map_err(|error| refused(error, reader.caller))
 }

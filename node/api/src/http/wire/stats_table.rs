@@ -4,11 +4,10 @@ use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use csv::{QuoteStyle, Writer, WriterBuilder};
 use jiff::Zoned;
+use stint_model::domain::spreadsheet::safe;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
 use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
-
-use crate::http::spreadsheet::safe;
 
 const HEADERS: [(HeaderName, &str); 4] = [
     (header::CONTENT_TYPE, "text/csv; charset=utf-8"),

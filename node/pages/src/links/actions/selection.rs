@@ -2,6 +2,7 @@
 
 use indexmap::IndexSet;
 use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::find_link::find;
 use stint_api::http::html::format::{number, without_scheme};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::Api;
@@ -11,7 +12,6 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_service::links::may_restore;
 
 use super::{Action, ActionForm};
-use crate::find_link::find;
 use crate::links::filter::{Filter, MANY};
 use crate::own_links;
 

@@ -15,10 +15,11 @@ use stint_model::ports::click_store::ClickTotals;
 use stint_service::stats::Selection;
 use utoipa::ToSchema;
 
-use super::{find, refused};
+use super::refused;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Name, OnDomain, Query};
+use crate::http::find_link::find;
 use crate::http::routes::stats::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, UnfilteredParams};
 use crate::http::routes::stats::{answer, live};
 use crate::http::state::Api;

@@ -4,7 +4,8 @@
 //! In many countries, Excel separates cells by semicolons. It then begins a new cell even at a semicolon or line break
 //! within a text.
 
-use stint_import::formula::{CELL_ENDS, begins_formula, needs_quote};
+/// After these characters, a spreadsheet that expects semicolons begins a new cell, even within a text.
+const CELL_ENDS: [char; 2] = [';', '\n'];
 
 /// Puts a quote before what a spreadsheet would take for a formula.
 pub fn safe(cell: &str) -> String {
@@ -20,6 +21,26 @@ pub fn safe_url(url: &str) -> String {
         replaced.push_str(part);
     }
     replaced
+}
+
+/// Whether a spreadsheet would take a cell with this text for a formula.
+fn begins_formula(text: &str) -> bool {
+    // The last four are what Japanese and Chinese keyboards write.
+    const FORMULA: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+    text.trim_start_matches(|c: char| c.is_whitespace() || c == '"').starts_with(FORMULA)
+}
+
+/// Whether a text must be escaped with a leading `'`. `'=1` is escaped too, so that an import keeps its own `'`.
+fn needs_quote(text: &str) -> bool {
+    begins_formula(text.trim_start_matches('\''))
+}
+
+/// Undoes [`safe`] for an import: removes the quotes at the beginning of a cell and after its semicolons and line breaks.
+pub fn unquote(cell: &str) -> String {
+    let parts = cell
+        .split_inclusive(CELL_ENDS)
+        .map(|part| part.strip_prefix('\'').filter(|rest| needs_quote(rest)).unwrap_or(part));
+    parts.collect()
 }
 
 #[cfg(test)]
