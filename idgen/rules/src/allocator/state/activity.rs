@@ -1,5 +1,6 @@
 //! Statistics about recent grants and holders, for monitoring. No decision depends on them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -53,19 +54,18 @@ impl State {
     /// The processes that hold IDs, at most `most`. The one that was seen last comes first. A process is a holder in
     /// each of its namespaces, so holders with the same label count as one.
     pub fn latest_holders(&self, most: usize) -> Vec<HolderStatus> {
-        let (mut processes, mut places) = (Vec::new(), BTreeMap::new());
-        for holder in self.holders.latest().filter(|holder| !holder.held.is_empty()) {
-            if processes.len() < most && !places.contains_key(&holder.label) {
-                places.insert(&holder.label, processes.len());
-                processes.push(HolderStatus { label: holder.label.clone(), seen_ms: holder.seen_ms, ids: 0 });
-            }
-            if let Some(&place) = places.get(&holder.label) {
-                let live = holder.held.iter().filter_map(|&grant| self.records.find_live(grant));
-                let process = &mut processes[place];
-                process.ids = live.fold(process.ids, |ids, grant| ids.saturating_add(grant.range.len()));
-            }
+        // Grants wait while the state is read, so this is a single pass that looks up no grants.
+        let mut by_label = BTreeMap::new();
+        for (&id, holder) in self.holders.iter().filter(|(_, holder)| !holder.held.is_empty()) {
+            let seen = (holder.seen_ms, id);
+            let (last_seen, ids) = by_label.entry(holder.label.as_str()).or_insert((seen, 0));
+            *last_seen = seen.max(*last_seen);
+            *ids = holder.held.values().copied().fold(*ids, u64::saturating_add);
         }
-        processes
+        let mut processes: Vec<_> = by_label.into_iter().collect();
+        processes.sort_unstable_by_key(|&(_, (last_seen, _))| Reverse(last_seen));
+        let latest = processes.into_iter().take(most);
+        latest.map(|(label, ((seen_ms, _), ids))| HolderStatus { label: label.to_owned(), seen_ms, ids }).collect()
     }
 }
 

@@ -38,7 +38,7 @@ impl State {
         let reply = self.take(namespace, want, holder).map_or_else(Reply::Refused, Reply::Granted);
         self.holders.answer(holder, self.clock_ms, Holder::new(label, request, asked, reply.clone()));
         if let Reply::Granted(grant) = &reply {
-            self.holders.hold(holder, grant.id);
+            self.holders.hold(holder, grant.id, grant.range.len());
         }
         Ok(reply)
     }

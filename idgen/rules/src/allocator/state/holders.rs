@@ -26,9 +26,9 @@ pub(super) struct Holder {
     pub(super) request: u64,
     pub(super) asked: GrantRequest,
     pub(super) reply: Reply,
-    /// The holder's live grants.
+    /// The holder's live grants, each with its number of IDs.
     #[serde(skip)]
-    pub(super) held: BTreeSet<GrantId>,
+    pub(super) held: BTreeMap<GrantId, u64>,
 }
 
 /// The content of a grant request.
@@ -71,8 +71,8 @@ impl Holders {
         self.by_time.insert((now_ms, id));
     }
 
-    pub(super) fn hold(&mut self, id: HolderId, grant: GrantId) {
-        self.by_id.get_mut(&id).expect("a holder is recorded before its first grant").held.insert(grant);
+    pub(super) fn hold(&mut self, id: HolderId, grant: GrantId, ids: u64) {
+        self.by_id.get_mut(&id).expect("a holder is recorded before its first grant").held.insert(grant, ids);
     }
 
     pub(super) fn release(&mut self, id: HolderId, grant: GrantId) {
@@ -80,12 +80,7 @@ impl Holders {
     }
 
     pub(super) fn first_held(&self, id: HolderId) -> Option<GrantId> {
-        self.by_id.get(&id)?.held.first().copied()
-    }
-
-    /// All holders, the most recently seen first.
-    pub(super) fn latest(&self) -> impl Iterator<Item = &Holder> {
-        self.by_time.iter().rev().filter_map(|(_, id)| self.by_id.get(id))
+        self.by_id.get(&id)?.held.keys().next().copied()
     }
 
     /// The holder that was silent longest, and when it was last seen.
@@ -114,10 +109,10 @@ impl Holders {
     }
 
     /// Rebuilds the indexes, which snapshots don't contain. Returns `None` if a grant's holder is missing.
-    pub(super) fn index(&mut self, grants: impl Iterator<Item = (HolderId, GrantId)>) -> Option<()> {
+    pub(super) fn index(&mut self, grants: impl Iterator<Item = (HolderId, GrantId, u64)>) -> Option<()> {
         self.by_time = self.by_id.iter().map(|(&id, holder)| (holder.seen_ms, id)).collect();
-        for (id, grant) in grants {
-            self.by_id.get_mut(&id)?.held.insert(grant);
+        for (id, grant, ids) in grants {
+            self.by_id.get_mut(&id)?.held.insert(grant, ids);
         }
         Some(())
     }
@@ -126,7 +121,7 @@ impl Holders {
 impl Holder {
     /// A holder with its latest reply. [`Holders::answer`] sets when it was seen and which grants it has.
     pub(super) fn new(label: &str, request: u64, asked: GrantRequest, reply: Reply) -> Self {
-        Self { label: bounded_label(label), seen_ms: 0, request, asked, reply, held: BTreeSet::new() }
+        Self { label: bounded_label(label), seen_ms: 0, request, asked, reply, held: BTreeMap::new() }
     }
 }
 

@@ -77,9 +77,12 @@ impl Records {
         self.live.first_key_value().map(|(&id, _)| id)
     }
 
-    /// The live grants, with their holders.
-    pub(super) fn held(&self) -> impl Iterator<Item = (HolderId, GrantId)> {
-        self.namespaces.values().flat_map(|records| &records.live).map(|(&id, grant)| (grant.holder, id))
+    /// The live grants, each with its holder and its number of IDs.
+    pub(super) fn held(&self) -> impl Iterator<Item = (HolderId, GrantId, u64)> {
+        self.namespaces
+            .values()
+            .flat_map(|records| &records.live)
+            .map(|(&id, grant)| (grant.holder, id, grant.range.len()))
     }
 
     pub(super) fn of_namespace(&self, name: &NamespaceName) -> Option<&NamespaceRecords> {
