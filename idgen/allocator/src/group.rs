@@ -391,7 +391,7 @@ impl Allocator for Group {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        Ok(self.listing(&Listed::All, Condition::default()).0)
+        Ok(self.read_status(&Listed::All, |_, _| {}))
     }
 
     async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
@@ -399,7 +399,7 @@ impl Allocator for Group {
     }
 
     async fn status_with(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        Ok(self.listing(listed, self.condition_of_members()))
+        Ok(self.listing(listed))
     }
 
     async fn tested_status(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {

@@ -122,14 +122,34 @@ impl Group {
 
     /// The status with these namespaces as JSON.
     pub(crate) fn json_with(&self, listed: &Listed) -> Bytes {
-        let (cluster, condition) = self.listing(listed, self.condition_of_members());
+        let (cluster, condition) = self.listing(listed);
         let answer = Answer { cluster, extras: StatusExtras { worker_pools: Some(self.pools()), condition } };
         serde_json::to_vec(&answer).expect("a value in memory always has a JSON form").into()
     }
 
-    /// Builds the status with the `listed` namespaces, as this member knows it. Adds to `condition` their kinds of IDs,
-    /// which of them are paused, and all patterns such as `tickets.*`.
-    pub(super) fn listing(&self, listed: &Listed, mut condition: Condition) -> (ClusterStatus, Condition) {
+    /// The status with the `listed` namespaces, and the group's condition: the health of its members, each namespace's
+    /// kind of IDs, which namespaces are paused, and all patterns such as `tickets.*`.
+    pub(super) fn listing(&self, listed: &Listed) -> (ClusterStatus, Condition) {
+        let mut condition = self.condition_of_members();
+        let now_ms = self.calendar.get().map_or(0, |_| self.now_ms());
+        let status = self.read_status(listed, |state, namespaces| {
+            condition.patterns = state.patterns().collect();
+            condition.compact_patterns.clone_from(state.compact_patterns());
+            for NamespaceStatus { name, .. } in namespaces {
+                condition.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
+                condition.compact.extend(state.is_compact(name).then(|| name.clone()));
+                condition.paused.extend(self.is_paused(state, name, now_ms).then(|| name.clone()));
+            }
+        });
+        (status, condition)
+    }
+
+    /// The status with the `listed` namespaces, as this member knows it. `read_more` sees the same state.
+    pub(super) fn read_status(
+        &self,
+        listed: &Listed,
+        read_more: impl FnOnce(&State, &[NamespaceStatus]),
+    ) -> ClusterStatus {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let contact_timeout = self.scaled(CONTACT_TIMEOUT);
         let mut status = ClusterStatus {
@@ -144,7 +164,6 @@ impl Group {
             activity: Activity { silence_ms: silence_ms(&metrics, contact_timeout), ..Activity::default() },
             ..ClusterStatus::default()
         };
-        let now_ms = self.calendar.get().map_or(0, |_| self.now_ms());
         self.state.read(|replica| {
             let state = &replica.state;
             status.last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
@@ -154,16 +173,12 @@ impl Group {
                 status.activity.holders = state.latest_holders(LISTED_HOLDERS);
             }
             status.namespaces = listed.among(state);
-            condition.patterns = state.patterns().collect();
-            condition.compact_patterns.clone_from(state.compact_patterns());
             for NamespaceStatus { name, .. } in &status.namespaces {
                 status.activity.granted.extend(state.recent_grants(name).map(|recent| (name.clone(), recent)));
-                condition.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
-                condition.compact.extend(state.is_compact(name).then(|| name.clone()));
-                condition.paused.extend(self.is_paused(state, name, now_ms).then(|| name.clone()));
             }
+            read_more(state, &status.namespaces);
         });
-        (status, condition)
+        status
     }
 
     /// The pools of worker IDs, as this member knows them.
