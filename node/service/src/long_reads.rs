@@ -29,6 +29,9 @@ pub enum ReadError {
     /// The store didn't respond.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The statistics of a tag timed out, and the tag is queued for the daily sums that make them fast.
+    #[error(transparent)]
+    SumsPending(StoreError),
     /// The read's task has panicked.
     #[error("the task that read the data has crashed; this is a bug in Stint, and its log has the details")]
     Crashed,

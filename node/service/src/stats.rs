@@ -98,6 +98,12 @@ impl LinkStats {
 
     /// What is known about the selected clicks.
     pub async fn report(&self, of: &Selection, request: &ReportRequest) -> Result<Report, ReadError> {
+        // There are no sums for single campaigns.
+        let uses_sums = matches!(of.source, Source::Links { sums: Some(_), .. }) && of.campaign.is_none();
+        let explain = |error| match error {
+            ReadError::Store(error) if uses_sums && error.is_timeout() => ReadError::SumsPending(error),
+            other => other,
+        };
         let ReportRequest { period, depth, .. } = request;
         let read_before = async {
             let Some(before) = &request.before else { return Ok(History::default()) };
@@ -107,11 +113,11 @@ impl LinkStats {
         let ((clicks, earlier), top) = match &of.source {
             // The report reads each link's rows anyway, so rank the links from them without another query.
             Source::Links { links, .. } if request.top_links > 0 && request.top_period.window() == period.window() => {
-                let (clicks, earlier) = reading.await?;
+                let (clicks, earlier) = reading.await.map_err(explain)?;
                 let top = Top::of_histories(links, &clicks, &earlier, of.ignores_case);
                 ((clicks, earlier), top)
             }
-            _ => try_join(reading, self.top(of, request)).await?,
+            _ => try_join(reading, self.top(of, request)).await.map_err(explain)?,
         };
         let before = request.before.as_ref().map(|before| Figures::new(before, &earlier));
         Ok(Report { period: Figures::new(period, &clicks), before, top })

@@ -369,6 +369,11 @@ impl From<ReadError> for Problem {
                 let detail = "reading this took the database too long; ask for less, such as a shorter period, or try again later";
                 Self::new(ProblemKind::Unavailable, detail).caused_by(error)
             }
+            ReadError::SumsPending(error) => {
+                let detail = "this tag's statistics took too long. Stint speeds up busy tags by adding up their past \
+                              days in the background; try again in a few minutes, or choose a shorter period";
+                Self::new(ProblemKind::Unavailable, detail).caused_by(error)
+            }
             ReadError::Store(error) => error.into(),
             ReadError::Crashed => Self::new(ProblemKind::Internal, error.to_string()),
         }
