@@ -25,13 +25,15 @@ pub(super) fn for_filter(api: &Api, caller: Caller, chosen: &str) -> Vec<Choice>
 }
 
 /// The host that the caller's team has made its default. Empty for the first domain, or if the host is no longer open.
-pub(super) async fn default_host(api: &Api, caller: Caller) -> Result<String, Problem> {
+pub(super) async fn default_host(api: &Api, caller: Caller) -> String {
     let open = open_hosts(api, caller);
     if open.is_empty() {
-        return Ok(String::new());
+        return String::new();
     }
-    let domain = api.people.default_domain_of(caller.owner).await?.and_then(|id| api.short_domains.by_id(id));
-    Ok(domain.map(|domain| domain.host.clone()).filter(|host| open.contains(host)).unwrap_or_default())
+    // The default only preselects a choice, so a failed read must not fail the page.
+    let default = api.people.default_domain_of(caller.owner).await.unwrap_or_default();
+    let domain = default.and_then(|id| api.short_domains.by_id(id));
+    domain.map(|domain| domain.host.clone()).filter(|host| open.contains(host)).unwrap_or_default()
 }
 
 /// Makes the host the team's default. An empty host stands for the first domain.

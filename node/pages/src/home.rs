@@ -69,7 +69,7 @@ async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone)
     Ok(match (&api.settings.home_url, session) {
         (Some(url), None) => send_to(url),
         (_, Some(session)) if session.permit::<ReadLinks>().is_ok() => links::first_page(&api, &session, &zone).await?,
-        (_, session) => page(StatusCode::OK, &Home::empty(&api, session.as_ref(), &zone).await?),
+        (_, session) => page(StatusCode::OK, &Home::empty(&api, session.as_ref(), &zone).await),
     })
 }
 
@@ -86,7 +86,7 @@ async fn show_form(
     Query(query): Query<FormQuery>,
 ) -> Result<Response, Problem> {
     let Some(name) = query.duplicate else {
-        return Ok(page(StatusCode::OK, &Home::empty(&api, Some(&session), &zone).await?));
+        return Ok(page(StatusCode::OK, &Home::empty(&api, Some(&session), &zone).await));
     };
     let link = find(&api, &name, &session.permit()?).await?;
     let form = LinkForm::duplicate(&link, api.host_of(&link).unwrap_or_default(), &zone);
@@ -150,7 +150,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(Redirect::to(&list).into_response());
     }
     let made = Some(ShortLink::new(&api, &outcome.link).await?);
-    Ok(page(StatusCode::OK, &Home { made, ..Home::empty(&api, session.as_ref(), &zone).await? }))
+    Ok(page(StatusCode::OK, &Home { made, ..Home::empty(&api, session.as_ref(), &zone).await }))
 }
 
 impl Submission {
@@ -168,12 +168,12 @@ impl Submission {
 
 impl Home {
     /// The page with an empty form, on the team's default domain.
-    async fn empty(api: &Api, session: Option<&Session>, zone: &Zone) -> Result<Self, Problem> {
+    async fn empty(api: &Api, session: Option<&Session>, zone: &Zone) -> Self {
         let domain = match session {
-            Some(session) => domain_choice::default_host(api, session.identity.caller).await?,
+            Some(session) => domain_choice::default_host(api, session.identity.caller).await,
             None => String::new(),
         };
-        Ok(Self::new(api, session, LinkForm { domain, ..LinkForm::default() }, zone))
+        Self::new(api, session, LinkForm { domain, ..LinkForm::default() }, zone)
     }
 
     fn new(api: &Api, session: Option<&Session>, form: LinkForm, zone: &Zone) -> Self {

@@ -141,7 +141,7 @@ async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Resu
         has_more_tags: in_use.len() >= MAX_TAGS_IN_USE,
         domains: domain_choice::for_filter(api, reader.caller, &filter.domain),
         open_domains: domain_choice::for_new_links(api, reader.caller),
-        default_host: domain_choice::default_host(api, reader.caller).await?,
+        default_host: domain_choice::default_host(api, reader.caller).await,
         query: filter.query(&filter.cursor),
         first: filter.query(""),
         next: found.next.map(|cursor| filter.query(&cursor)),
