@@ -90,7 +90,9 @@ async fn show_form(
     };
     let link = find(&api, &name, &session.permit()?).await?;
     let form = LinkForm::duplicate(&link, api.host_of(&link).unwrap_or_default(), &zone);
-    Ok(page(StatusCode::OK, &Home { is_separate: true, ..Home::new(&api, Some(&session), form, &zone) }))
+    let mut home = Home { is_separate: true, ..Home::new(&api, Some(&session), form, &zone) };
+    home.editor.has_password = link.options().password_hash.is_some();
+    Ok(page(StatusCode::OK, &home))
 }
 
 /// Creates a link and shows its short URL, or shows the form again with the error.

@@ -142,10 +142,6 @@ impl LinkForm {
         let mut form = Self { domain, ..Self::of(String::new(), link, zone) };
         // Remove the original's UTM parameters from the redirect rules' targets, so that they get the duplicate's.
         form.set_rows(form.rows_to_save(link.content_or_blank().url.as_str(), &form.url));
-        if link.options().password_hash.is_some() {
-            // This marker makes the page require a password, so that the duplicate isn't unprotected by accident.
-            form.password.push('*');
-        }
         form
     }
 

@@ -18,6 +18,7 @@ pub(crate) struct Editor {
     pub(crate) domains: Vec<Choice>,
     /// Whether the form creates a link, instead of editing an existing link.
     pub(crate) is_new: bool,
+    /// Whether the edited link, or the original of a duplicate, has a password.
     pub(crate) has_password: bool,
     pub(crate) knows_countries: bool,
     /// The setting `http.redirect_status`.
@@ -75,6 +76,11 @@ impl Editor {
         ((index + 1).to_string() == number.to_string()).then_some(advice)
     }
 
+    /// Whether the form requires a password, so that the duplicate of a protected link isn't unprotected by accident.
+    pub(crate) const fn needs_password(&self) -> bool {
+        self.is_new && self.has_password
+    }
+
     /// Whether the fields for the social preview are in use.
     pub(crate) fn shows_social(&self) -> bool {
         [&self.form.social_title, &self.form.social_description, &self.form.social_image]
@@ -90,6 +96,10 @@ impl Editor {
     /// Whether to expand the options: the user has filled in more than the target, or has asked for more fields.
     pub(crate) fn shows_options(&self) -> bool {
         let has_value = self.form.clone().values().into_iter().skip(1).any(|(_, value)| !value.is_empty());
-        has_value || self.shows_rules() || !self.form.more.is_empty() || !self.form.password.is_empty()
+        has_value
+            || self.shows_rules()
+            || !self.form.more.is_empty()
+            || !self.form.password.is_empty()
+            || self.needs_password()
     }
 }
