@@ -222,7 +222,7 @@ impl Visit {
                 .map(choice)
                 .collect()
         };
-        let (listed, more) = self.search.page(&supplies);
+        let (listed, more) = self.search.page(&supplies, &shown);
         let ids = IdsPage {
             drawable: choices(api.ids.has_snowflakes(), false, true),
             known: choices(true, layout.is_admin, layout.is_admin),

@@ -3,8 +3,6 @@
 use serde::Deserialize;
 use stint_service::namespaces::Supply;
 
-use super::kinds::thin_out;
-
 const PAGE_SIZE: usize = 100;
 
 #[derive(Default, Deserialize)]
@@ -21,8 +19,8 @@ impl Search {
         self.find.as_deref().unwrap_or_default().trim()
     }
 
-    /// The namespaces to show, and how many more there are.
-    pub(super) fn page<'a>(&self, supplies: &'a [Supply]) -> (Vec<&'a Supply>, usize) {
+    /// The namespaces to show, and how many more there are. Without a search, they are those of `overview`.
+    pub(super) fn page<'a>(&self, supplies: &'a [Supply], overview: &[&'a Supply]) -> (Vec<&'a Supply>, usize) {
         let (total, mut listed) = if self.find.is_some() {
             let part = self.text().trim_matches('*').to_lowercase().replace(':', ".");
             let matches = |name: &str| name.contains(&part) && name > self.after.as_str();
@@ -30,7 +28,7 @@ impl Search {
             found.sort_unstable_by_key(|supply| supply.name.as_str());
             (found.len(), found)
         } else {
-            (supplies.len(), thin_out(supplies))
+            (supplies.len(), overview.to_vec())
         };
         listed.truncate(PAGE_SIZE);
         let more = total - listed.len();

@@ -17,6 +17,9 @@ impl CreateLinks {
         length: AliasLength,
         mut request: CreateRequest,
     ) -> Result<CreatedLink, CreateError> {
+        if let Err(refused) = self.check_request(&request) {
+            return self.replay_or(&request, refused).await;
+        }
         // Hashing is slow, so all attempts share one hash.
         request.content = self.content_with_password(&request).await?;
         request.password = None;
