@@ -200,6 +200,10 @@ impl Objects {
             if let Value::Object(inner) = value {
                 names.extend(inner.keys().map(|inner| format!("{name}.{inner}")));
                 cells.extend(inner.values().map(cell));
+            } else if name == "social" && value.is_null() && chosen(&self.converter.options.columns, name).is_none() {
+                // Like empty cells, this lets an update remove the link's preview.
+                names.extend([Field::SocialTitle, Field::SocialDescription, Field::SocialImage].map(Field::api_name));
+                cells.resize(names.len(), Cow::default());
             } else {
                 names.push(name.to_owned());
                 cells.push(cell(value));
