@@ -22,7 +22,7 @@ FROM scratch AS stint
 ARG VERSION=0.1.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Stint" \
-      org.opencontainers.image.description="A URL shortener and distributed ID generator" \
+      org.opencontainers.image.description="A distributed ID-generation cluster, and a URL shortener built on it" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"

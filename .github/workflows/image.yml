@@ -60,7 +60,7 @@ jobs:
           images: ${{ steps.name.outputs.image }}
           labels: |
             org.opencontainers.image.title=Stint
-            org.opencontainers.image.description=A URL shortener and distributed ID generator
+            org.opencontainers.image.description=A distributed ID-generation cluster, and a URL shortener built on it
             org.opencontainers.image.licenses=Apache-2.0
       - id: push
         uses: docker/build-push-action@53b7df96c91f9c12dcc8a07bcb9ccacbed38856a # v7.3.0

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: stint
-description: A URL shortener and distributed ID generator
+description: A distributed ID-generation cluster, and a URL shortener built on it
 type: application
 # Both are the version in Cargo.toml.
 version: 0.1.0

@@ -24,7 +24,7 @@ Other settings stay as they are. An empty value restores the default. Examples:
 pub enum DomainsCommand {
     /// List the short domains that the API key's team can use; with an admin key, all
     List(ListDomainsArgs),
-    /// Show which names a new host would inherit, and which links lead to it; exits with 1 if there are conflicts
+    /// Before you add a host, show the existing links that would work on it or lead to it; exits with 1 on conflicts
     Check(CheckHostArgs),
     /// Register a further short domain
     #[command(after_help = ADD_EXAMPLES)]
