@@ -105,6 +105,19 @@ async fn the_page_and_the_api_read_the_sums_of_a_busy_tag_until_its_clicks_chang
 }
 
 #[tokio::test]
+async fn a_timeout_mentions_the_sums_only_where_they_will_help() {
+    let (fleet, browser, shop) = with_busy_tag().await;
+    let slow_down = "ALTER TABLE click_days RENAME TO stored_days;
+                     CREATE VIEW click_days AS SELECT * FROM stored_days WHERE (SELECT true FROM pg_sleep(10))";
+    fleet.primary.execute_on("stint", slow_down);
+    let of_campaign = shop.get("/api/v1/stats?tag=shop&tagged=now&days=100&campaign=xmas").await;
+    let of_tag = browser.open("/ui/statistics?tag=shop&period=year").await;
+    for (answer, advice) in [(of_campaign, "ask for less"), (of_tag, "adding up their past days")] {
+        assert!(answer.status == 503 && answer.text().contains(advice), "{answer:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_tags_of_the_most_clicked_links_are_added_up_before_anybody_looks() {
     let (fleet, ..) = with_busy_tag().await;
     all_days_are_summed(&fleet).await;

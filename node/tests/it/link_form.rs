@@ -127,3 +127,26 @@ async fn forms_begin_with_the_teams_default_domain_which_only_its_admins_choose(
     })
     .await;
 }
+
+#[tokio::test]
+async fn forms_work_although_the_default_domain_cannot_be_read() {
+    let fleet = crate::support::fleet::Fleet::small(1).await;
+    crate::support::short_domains::register(&fleet.client(0), "go.example", &json!({})).await;
+    let (browser, _) = Browser::of_shop(&fleet.client(0)).await;
+    fleet.primary.execute_on("stint", "DROP TABLE default_domains");
+    for path in ["/ui/new", "/ui/links"] {
+        let page = browser.open(path).await;
+        assert!(page.status == 200 && page.text().contains("go.example"), "{path}: {page:?}");
+    }
+}
+
+#[tokio::test]
+async fn only_the_duplicate_of_a_protected_link_speaks_of_an_original() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    shop.create(&json!({ "url": "https://example.com/", "alias": "locked", "password": "p" })).await;
+    let page = browser.open("/ui/new?duplicate=locked").await;
+    assert!(page.text().contains("The original has a password") && !page.text().contains("remove_password"));
+    let form = [("url", "https://example.com/other"), ("alias", "locked"), ("password", "*")];
+    assert!(browser.submit("/ui/new", &form).await.text().contains("Not saved. Enter it again."));
+}

@@ -52,3 +52,13 @@ fn in_an_update_the_first_row_gets_a_name() {
     assert_has(&links[1], &["line 2 has the name `a` too"]);
     assert_eq!(links[2]["mode"]["update"], json!(["other_names"]));
 }
+
+#[test]
+fn a_null_preview_is_removed_by_an_update_in_both_forms_of_json() {
+    let link = json!({ "alias": "a", "url": URL, "social": null });
+    for file in [format!("{link}\n"), format!("[{link}]")] {
+        let links = read_with(&file, &Options { update: true, ..options() }).unwrap();
+        let fields = json!(["social.title", "social.description", "social.image", "url", "other_names"]);
+        assert_eq!((&links[0]["mode"]["update"], links[0].get("social")), (&fields, None), "{file}");
+    }
+}
