@@ -1,7 +1,7 @@
 //! Statistics about recent grants and holders, for monitoring. No decision depends on them.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,7 @@ impl State {
     /// each of its namespaces, so holders with the same label count as one.
     pub fn latest_holders(&self, most: usize) -> Vec<HolderStatus> {
         // Grants wait while the state is read, so this is a single pass that looks up no grants.
-        let mut by_label = BTreeMap::new();
+        let mut by_label = HashMap::new();
         for (&id, holder) in self.holders.iter().filter(|(_, holder)| !holder.held.is_empty()) {
             let seen = (holder.seen_ms, id);
             let (last_seen, ids) = by_label.entry(holder.label.as_str()).or_insert((seen, 0));
