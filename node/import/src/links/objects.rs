@@ -28,6 +28,7 @@ const RESTORE_FIELDS: [&str; 7] =
     ["created_at", "visits", "deleted", "drawn_code", "former_codes", "password_hash", "clicks"];
 /// Fields that other products don't have in this form.
 const OWN_FIELDS: [&str; 7] = ["owner_id", "rules", "restore", "reuse", "other_names", "former_codes", "drawn_code"];
+const SOCIAL_FIELDS: [Field; 3] = [Field::SocialTitle, Field::SocialDescription, Field::SocialImage];
 
 /// Converts objects, such as the links that the API of Shlink or YOURLS lists.
 #[derive(Debug)]
@@ -194,15 +195,23 @@ impl Objects {
         Ok(Some(record))
     }
 
+    /// Whether the object has `"social": null`, and none of its other fields sets a part of the preview.
+    fn removes_preview(&self, object: &Record) -> bool {
+        let field_of = |name: &str| chosen(&self.converter.options.columns, name).or_else(|| Field::named(name));
+        object.get("social").is_some_and(Value::is_null)
+            && field_of("social").is_none()
+            && !object.names().filter_map(field_of).any(|field| SOCIAL_FIELDS.contains(&field))
+    }
+
     fn foreign(&mut self, number: u64, object: &Record) -> Row {
         let (mut names, mut cells) = (Vec::new(), Vec::new());
         for (name, value) in object.fields() {
             if let Value::Object(inner) = value {
                 names.extend(inner.keys().map(|inner| format!("{name}.{inner}")));
                 cells.extend(inner.values().map(cell));
-            } else if name == "social" && value.is_null() && chosen(&self.converter.options.columns, name).is_none() {
+            } else if name == "social" && self.removes_preview(object) {
                 // Like empty cells, this lets an update remove the link's preview.
-                names.extend([Field::SocialTitle, Field::SocialDescription, Field::SocialImage].map(Field::api_name));
+                names.extend(SOCIAL_FIELDS.map(Field::api_name));
                 cells.resize(names.len(), Cow::default());
             } else {
                 names.push(name.to_owned());

@@ -61,4 +61,6 @@ fn a_null_preview_is_removed_by_an_update_in_both_forms_of_json() {
         let fields = json!(["social.title", "social.description", "social.image", "url", "other_names"]);
         assert_eq!((&links[0]["mode"]["update"], links[0].get("social")), (&fields, None), "{file}");
     }
+    let with_title = json!([{ "url": URL, "social": null, "social_title": "Sale" }]).to_string();
+    assert_eq!(read_with(&with_title, &options()).unwrap()[0]["social"], json!({ "title": "Sale" }));
 }
