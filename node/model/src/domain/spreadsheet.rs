@@ -17,7 +17,7 @@ pub fn safe_url(url: &str) -> String {
     let mut parts = url.split(';');
     let mut replaced = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        replaced.push_str(if begins_formula(part) { "%3B" } else { ";" });
+        replaced.push_str(if needs_quote(part) { "%3B" } else { ";" });
         replaced.push_str(part);
     }
     replaced
@@ -35,7 +35,7 @@ fn needs_quote(text: &str) -> bool {
     begins_formula(text.trim_start_matches('\''))
 }
 
-/// Undoes [`safe`] for an import: removes the quotes at the beginning of a cell and after its semicolons and line breaks.
+/// Removes the quotes that [`safe`] has added, for an import.
 pub fn unquote(cell: &str) -> String {
     let parts = cell
         .split_inclusive(CELL_ENDS)
@@ -59,6 +59,7 @@ mod tests {
         }
         assert_eq!(safe("To do:\n\n=1+1\nb"), "To do:\n\n'=1+1\nb");
         assert_eq!(safe_url("https://example.com/?a;=1;b"), "https://example.com/?a%3B=1;b");
+        assert_eq!(safe(&safe_url("https://example.com/;'=1")), "https://example.com/%3B'=1", "a URL gets no quote");
     }
 
     #[test]
