@@ -63,6 +63,8 @@ struct Submission {
     csrf: String,
     /// Not empty if the visitor wants a new link, although the team has one to the same target.
     separate: String,
+    /// Not empty if the form duplicates a link that has a password.
+    needs_password: String,
 }
 
 async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone) -> Result<Response, Problem> {
@@ -117,6 +119,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     }
     let mut home = Home::new(&api, session.as_ref(), parse_fields(&fields)?, &zone);
     home.is_separate = !submission.separate.is_empty();
+    home.editor.has_password = !submission.needs_password.is_empty();
     if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {
         domain_choice::choose_default(&api, &session.permit()?, &home.editor.form.domain).await?;
     }

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::support::people::between;
 use crate::support::{Browser, TestNode};
 
 #[tokio::test]
@@ -147,6 +148,8 @@ async fn only_the_duplicate_of_a_protected_link_speaks_of_an_original() {
     shop.create(&json!({ "url": "https://example.com/", "alias": "locked", "password": "p" })).await;
     let page = browser.open("/ui/new?duplicate=locked").await;
     assert!(page.text().contains("The original has a password") && !page.text().contains("remove_password"));
+    let more = [("more", "rules"), ("needs_password", between(&page, "name=\"needs_password\" value=\"", '"'))];
+    assert!(browser.submit("/ui/new", &more).await.text().contains("The original has a password"));
     let form = [("url", "https://example.com/other"), ("alias", "locked"), ("password", "*")];
     assert!(browser.submit("/ui/new", &form).await.text().contains("Not saved. Enter it again."));
 }
