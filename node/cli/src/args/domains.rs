@@ -24,7 +24,7 @@ Other settings stay as they are. An empty value restores the default. Examples:
 pub enum DomainsCommand {
     /// List the short domains that the API key's team can use; with an admin key, all
     List(ListDomainsArgs),
-    /// Before you add a host, show the existing links that would work on it or lead to it; exits with 1 on conflicts
+    /// Show the aliases that a new host would inherit, and the links to it; exits with 1 if there are conflicts
     Check(CheckHostArgs),
     /// Register a further short domain
     #[command(after_help = ADD_EXAMPLES)]
