@@ -28,7 +28,7 @@ class Kinds:
         server, answer_now = Periodic(), threading.Event()
         late = 200, {"ids": [str(TODAY)]}
         server.answer = lambda count: answer_now.wait() and (server.issue(count) if server.counts[1:] else late)
-        self.open(server, timeout=20, patience=0.3)
+        self.open(server, patience=0.3)
         self.wait_for(lambda: self.assertEqual(self.ask("runs 1"), "unavailable") or server.counts)
         answer_now.set()
         self.assertGreater(int(self.first_success("runs 1").split("-")[0]), TODAY)
@@ -81,7 +81,7 @@ class Kinds:
 
     def test_a_large_scrambled_namespace_is_reserved_like_any_other(self):
         server = Scrambled(digits=18)
-        self.open(server, reserve=10**6, timeout=20, patience=20)
+        self.open(server, reserve=10**6)
         self.assertEqual(sorted(self.draw(1_200)), sorted(map(server.id, range(1_200))))
         self.assertEqual(server.counts, [100, 1_000, 10_000])
 

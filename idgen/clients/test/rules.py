@@ -15,6 +15,9 @@ sys.dont_write_bytecode = True
 from kinds import Kinds
 from servers import KEY, Server, TlsServer, balancer, problem
 
+# How many seconds a step may take before its test fails. On a busy machine, reading 8 MiB takes several.
+DEADLINE = 30
+
 
 class Rules(Kinds):
     """The rules for one language, which the name of the class says."""
@@ -30,7 +33,7 @@ class Rules(Kinds):
 
     @classmethod
     def tearDownClass(cls):
-        cls.program.communicate(timeout=10)
+        cls.program.communicate(timeout=DEADLINE)
 
     def setUp(self):
         self.server = Server()
@@ -56,7 +59,7 @@ class Rules(Kinds):
         self.program.stdin.flush()
         return self.program.stdout.readline().strip()
 
-    def open(self, *servers, key=KEY, namespace="orders", reserve=60, timeout=5, patience=10):
+    def open(self, *servers, key=KEY, namespace="orders", reserve=60, timeout=DEADLINE, patience=DEADLINE):
         urls = ",".join(server.url for server in servers or [self.server])
         key = urllib.parse.quote(key)
         self.assertEqual(self.ask(f"open {urls} {key} {namespace} {reserve} {timeout} {patience}"), "ok")
@@ -71,7 +74,7 @@ class Rules(Kinds):
         self.wait_for(lambda: self.assertEqual(self.ask("next 4"), "unavailable") or reason in self.ask("why"))
 
     def wait_for(self, condition):
-        deadline = time.monotonic() + 10
+        deadline = time.monotonic() + DEADLINE
         while not condition():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.005)
@@ -225,7 +228,7 @@ class Rules(Kinds):
             return 200, {"ranges": [{"start": start, "end": start + 1_024, "step": 1_024} for start in starts]}
 
         self.server.answer = answer
-        self.open(reserve=10**6, timeout=20, patience=20)
+        self.open(reserve=10**6)
         self.assertEqual(len(self.ask("runs 12000").split()), 12_000)
         self.assertEqual(self.server.counts, [100, 1_000, 10_000, 100_000])
 
@@ -241,7 +244,7 @@ class Rules(Kinds):
             self.unavailable_because("larger than")
             self.ask("close")
         self.open(Server(answer=padded(2**23)))
-        self.assertEqual(self.ask("runs 1"), "1-1")
+        self.assertEqual(self.ask("runs 1"), "1-1", self.ask("why"))
 
     def test_a_key_from_a_file_works(self):
         for key in (KEY + "\n", KEY + "\r\n", f" {KEY} \n\n"):
@@ -413,7 +416,7 @@ class Rust(Rules, SharingThreads, unittest.TestCase):
         self.assertEqual(unknown.times + misnamed.times, [])
 
     def test_a_forked_child_gets_no_ids_and_leaves_the_request_of_its_parent_alone(self):
-        self.open(reserve=10**6, timeout=20)
+        self.open(reserve=10**6)
         drawn, answer_now = self.draw(48), threading.Event()
         self.server.answer = lambda count: answer_now.wait() and self.server.issue(count)
         drawn += self.draw(4)
