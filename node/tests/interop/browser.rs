@@ -205,9 +205,8 @@ async fn a_person_imports_a_file_and_a_pasted_list_with_and_without_javascript()
         browser.choose("Choose a file", &file).await;
         browser.press("Show preview").await;
         browser.sees("Choose the order of dates below.").await;
-        browser
-            .run("document.querySelector('#dates').value = 'day'; document.querySelector('.primary').click()", &[])
-            .await;
+        browser.run("document.querySelector('#dates').value = 'day'", &[]).await;
+        browser.press("Update preview").await;
         browser.press("Import 1 link").await;
         browser.press("Save the results").await;
         let saved = dir.path().join("import-results.csv");
@@ -363,7 +362,7 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
     browser.press("Share").await;
     browser.sees("Everybody with this address").await;
     inspect("the statistics of a link").await;
-    browser.run("document.querySelector('#share a').click()", &[]).await;
+    browser.click("//*[@id='share']//a").await;
     browser.sees("Clicks on").await;
     inspect("shared statistics").await;
 }

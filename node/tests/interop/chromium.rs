@@ -1,15 +1,21 @@
 //! Chromium, controlled through its WebDriver server. Tests name fields and buttons by the text that people read.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use stint_testbed::process::quiet;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
+use tokio::time::Instant;
 
 use crate::support::{Client, DEADLINE, eventually, free_address};
 
 /// An ordinary user agent, because the visits of headless Chromium would count as a bot's.
 const USER_AGENT: &str = "--user-agent=Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) \
                           Chrome/142.0.0.0 Safari/537.36";
+
+/// How long a script may run. On a busy machine, axe-core can need more than the default of 30 s for a large page.
+const SCRIPT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A Chromium that visits one site. It ends when this is dropped.
 pub(crate) struct Chromium {
@@ -33,7 +39,7 @@ impl Chromium {
         let capabilities = json!({
             "goog:chromeOptions": { "args": arguments },
             "goog:loggingPrefs": { "browser": "ALL", "performance": "ALL" },
-            "timeouts": { "implicit": DEADLINE.as_millis() },
+            "timeouts": { "implicit": DEADLINE.as_millis(), "script": SCRIPT_TIMEOUT.as_millis() },
         });
         let answer = client.post("/session", &json!({ "capabilities": { "alwaysMatch": capabilities } })).await;
         assert_eq!(answer.status, 200, "Chromium starts: {}", answer.text());
@@ -49,7 +55,12 @@ impl Chromium {
     /// Clicks on the link or button with this text, unless it is in a closed menu.
     pub(crate) async fn press(&self, text: &str) {
         let shown = "self::summary or (self::a or self::button) and not(ancestor::details[not(@open)])";
-        let element = self.find(&format!("//*[{shown}][normalize-space()='{text}']")).await;
+        self.click(&format!("//*[{shown}][normalize-space()='{text}']")).await;
+    }
+
+    /// Waits until the page has this element, and clicks on it.
+    pub(crate) async fn click(&self, xpath: &str) {
+        let element = self.find(xpath).await;
         self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
     }
 
@@ -62,8 +73,7 @@ impl Chromium {
 
     /// Clicks on the box whose label begins with this text.
     pub(crate) async fn tick(&self, label: &str) {
-        let element = self.find(&format!("//label[starts-with(normalize-space(), '{label}')]/input")).await;
-        self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
+        self.click(&format!("//label[starts-with(normalize-space(), '{label}')]/input")).await;
     }
 
     /// Presses keys in the element that has the focus.
@@ -105,6 +115,11 @@ impl Chromium {
         eventually(text, || async { self.text().await.contains(text) }).await;
     }
 
+    /// The address of the page. Unlike a script, this also works while the next page loads.
+    pub(crate) async fn url(&self) -> String {
+        self.session.get("/url").await.json()["value"].as_str().unwrap_or_default().to_owned()
+    }
+
     /// The visible text of the page. Empty while the next page loads.
     async fn text(&self) -> String {
         let script = json!({ "script": "return document.body.innerText", "args": [] });
@@ -120,6 +135,9 @@ impl Chromium {
     }
 
     /// Runs JavaScript on the page, and returns its result. This also works while the page may not run any.
+    ///
+    /// The call fails if the browser leaves the page while the script runs. So follow links and submit forms with
+    /// [`Self::press`] or [`Self::click`].
     pub(crate) async fn run(&self, script: &str, arguments: &[Value]) -> Value {
         self.command("/execute/sync", &json!({ "script": script, "args": arguments })).await
     }
@@ -153,8 +171,16 @@ impl Chromium {
     }
 
     async fn command(&self, path: &str, parameters: &Value) -> Value {
+        let began = Instant::now();
         let answer = self.session.post(path, parameters).await;
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text());
+        assert_eq!(
+            answer.status,
+            200,
+            "{path} after {:.1?} on {}: {}",
+            began.elapsed(),
+            self.url().await,
+            answer.text()
+        );
         answer.json()["value"].take()
     }
 }

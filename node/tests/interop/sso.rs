@@ -47,7 +47,7 @@ async fn a_person_signs_in_with_chromium() {
     chromium.fill("Account", "editor").await;
     chromium.press("Continue").await;
     chromium.find("//header[contains(., 'editor@example.com') and contains(., 'Marketing')]").await;
-    assert_eq!(chromium.run("return location.href", &[]).await, format!("{}/ui/links?q=fair", site.url));
+    assert_eq!(chromium.url().await, format!("{}/ui/links?q=fair", site.url));
     let mut problems = chromium.end(&[]).await;
     problems.retain(|problem| !problem.starts_with(&site.provider_url) && !problem.contains("status of 403"));
     assert_eq!(problems, [""; 0]);

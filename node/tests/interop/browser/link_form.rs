@@ -66,7 +66,7 @@ async fn the_teams_colour_is_the_one_in_the_field_even_if_it_was_not_drawn() {
     browser.open("/login?next=/ui/links/sale/settings").await;
     browser.sign_in(&node.key).await;
     browser.press("Update preview").await;
-    let drawn = || async { browser.run("return location.search", &[]).await == "?color=%23000000&margin=4" };
+    let drawn = || async { browser.url().await.ends_with("?color=%23000000&margin=4#qr-code") };
     eventually("the address has the look, and no token", drawn).await;
     browser.sees("Update preview").await;
     browser.run("document.getElementById('color').value = '#aa0000'", &[]).await;
