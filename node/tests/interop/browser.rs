@@ -134,7 +134,7 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     browser.fill("Leads to", &format!("http://{}", node.node.admin_address)).await;
     browser.fill("Name", "2026/é").await;
     browser.fill("Password", "sesame").await;
-    browser.run("document.querySelector('[name=forward_path]').click()", &[]).await;
+    browser.click("//input[@name='forward_path']").await;
     browser.press("Save").await;
     browser.sees("Visitors need a password").await;
     assert!(read_qr_code(&browser).await.ends_with("/2026/%C3%A9"));

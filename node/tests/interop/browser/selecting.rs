@@ -32,7 +32,7 @@ async fn sixty_links_go_to_the_bin_come_back_and_change_their_team_with_a_few_cl
     assert_eq!(admin.get("/api/v1/bin").await.json()["entries"].as_array().unwrap().len(), 2);
     assert_eq!(admin.location("link-59").await, "https://example.com/59");
 
-    browser.run("document.querySelector('[name=code][value=link-61]').click()", &[]).await;
+    browser.click("//input[@name='code'][@value='link-61']").await;
     browser.press("Restore selected").await;
     eventually("the ticked link is restored", || async { admin.get("/link-61").await.status == 302 }).await;
     browser.open("/ui/links").await;

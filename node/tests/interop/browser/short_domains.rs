@@ -98,10 +98,7 @@ async fn an_operator_adds_changes_and_removes_a_domain_in_the_browser() {
     let logo = dir.path().join("logo.svg");
     std::fs::write(&logo, LOGO).unwrap();
     let browser = Chromium::start(&program.base).await;
-    let tick = async |label: &str| {
-        let input = browser.find(&format!("//label[contains(., '{label}')]/input")).await;
-        browser.run("arguments[0].click()", &[input]).await;
-    };
+    let tick = async |label: &str| browser.click(&format!("//label[contains(., '{label}')]/input")).await;
     browser.open("/login").await;
     browser.sign_in(&program.key).await;
     browser.sees("Domains").await;
