@@ -5,7 +5,6 @@
 
 mod answer;
 mod command;
-mod keys;
 mod pipeline;
 mod request;
 mod session;

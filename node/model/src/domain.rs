@@ -24,6 +24,8 @@ pub mod permit;
 pub mod person;
 pub mod rate;
 pub mod redirect;
+pub mod redis_key;
+pub mod resumption;
 pub mod search_text;
 pub mod short_domain;
 pub mod social;

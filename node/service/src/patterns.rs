@@ -100,7 +100,6 @@ impl ManagePatterns {
             pattern = self.resume_each(by, pattern, &floors).await?;
         }
         if complete {
-            self.check_complete(&pattern).await?;
             let action = PatternAction::Resume(pattern.floor);
             (pattern, _) = self
                 .apply(by, prefix, ("pattern.resume", "all other namespaces are unused".to_owned()), command(action))

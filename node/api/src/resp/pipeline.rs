@@ -9,10 +9,10 @@ use std::collections::{HashMap, VecDeque};
 use futures_util::future::join_all;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::identity::Identity;
+use stint_model::domain::redis_key::namespace_of;
 use stint_service::issue_ids::IssueIds;
 
 use super::command::{Command, Form, OnKeys};
-use super::keys::namespace_of;
 use super::request::parse;
 use crate::problem::Problem;
 

@@ -9,6 +9,7 @@ use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::identity::Identity;
 use stint_model::domain::rate::Client;
+use stint_model::domain::redis_key::{KeyWithoutLetter, namespace_of};
 use stint_service::issue_ids::IssueIds;
 use stint_service::keys::IdentifyCallers;
 use stint_service::limits::RateLimits;
@@ -17,7 +18,6 @@ use stint_telemetry::metrics::RespMetrics;
 
 use super::answer::Answer;
 use super::command::{Command, Form, Increment, OnKeys, is};
-use super::keys::namespace_of;
 use super::pipeline::{Drawn, draw_ahead};
 use super::request::Request;
 use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
@@ -313,6 +313,12 @@ impl<'a> Session<'a> {
         }
         self.protocol = protocol;
         Ok(Answer::Hello)
+    }
+}
+
+impl From<KeyWithoutLetter> for Problem {
+    fn from(error: KeyWithoutLetter) -> Self {
+        Self::new(ProblemKind::InvalidField, error.to_string())
     }
 }
 

@@ -10,12 +10,12 @@ use futures_util::future::join_all;
 use metrics::Counter;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::identity::Identity;
+use stint_model::domain::redis_key::namespace_of;
 use stint_service::issue_ids::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::answer::Answer;
 use super::command::{Command, OnKeys};
-use super::keys::namespace_of;
 use super::pipeline::NAMESPACES_AT_ONCE;
 use super::request::{Request, parse};
 use crate::problem::{Problem, ProblemKind};

@@ -15,8 +15,9 @@ Each name that matches becomes a namespace with these settings at its first use.
 const SET_EXAMPLES: &str = "\
 Examples:
   stint patterns set 'tickets.*' --max-namespaces 0         no further namespaces
-  stint patterns set 'tickets.*' --resume --floor 250001    end the pause after a restore
+  stint patterns set 'tickets.*' --resume --floor 250001    after a restore, all tenants continue at this ID
   psql -c 'SELECT tenant, max(id) FROM tickets GROUP BY tenant' > highest.txt
+  stint patterns set 'tickets.*' --resume --highest-ids highest.txt --complete --dry-run
   stint patterns set 'tickets.*' --resume --highest-ids highest.txt --complete";
 
 /// `stint patterns …`
@@ -83,6 +84,9 @@ pub struct SetPatternArgs {
     /// The file has every tenant that got IDs, so the others begin at the start; otherwise they need --floor
     #[arg(long, requires = "highest_ids", conflicts_with = "floor")]
     pub complete: bool,
+    /// Only check the file, and list the namespaces that it would create
+    #[arg(long, requires = "highest_ids")]
+    pub dry_run: bool,
     /// The server, and the form of the output.
     #[command(flatten)]
     pub output: PatternOutputArgs,

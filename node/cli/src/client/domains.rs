@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use stint_model::domain::short_domain::Logo;
 use url::form_urlencoded::byte_serialize;
 
 use super::error::ClientError;
@@ -153,6 +154,7 @@ fn read_logo(path: &Path) -> anyhow::Result<Option<Vec<u8>>> {
     let read = File::open(path).and_then(|file| file.take(MAX_LOGO as u64 + 1).read_to_end(&mut image));
     read.with_context(|| format!("cannot read {}", path.display()))?;
     ensure!(image.len() <= MAX_LOGO, "{} is larger than {} KiB", path.display(), MAX_LOGO >> 10);
+    Logo::new(&image).with_context(|| format!("cannot use {}", path.display()))?;
     Ok(Some(image))
 }
 

@@ -2,6 +2,7 @@
 
 use hyper::StatusCode;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::error::ClientError;
@@ -41,8 +42,8 @@ const LATER_FIELDS: [&str; 9] =
 const NOT_FOR_PERIODIC: [&str; 6] = ["start", "max", "max_block", "stride", "offset", "remainder"];
 
 #[derive(Debug, Deserialize)]
-struct NamespacePage {
-    namespaces: Vec<Record>,
+struct NamespacePage<T> {
+    namespaces: Vec<T>,
     next_after: Option<String>,
 }
 
@@ -55,7 +56,7 @@ pub(super) async fn run(
     match command {
         NamespacesCommand::Create(args) => create(args, &client, console).await,
         NamespacesCommand::List(args) => {
-            let namespaces = list(&client).await?;
+            let namespaces: Vec<Record> = list(&client).await?;
             if args.json { console.print_lines(&namespaces) } else { console.print_lines(table(&namespaces).lines()) }
         }
         NamespacesCommand::Show(args) => {
@@ -140,10 +141,10 @@ pub(super) fn without_nulls(mut request: Value) -> Value {
     request
 }
 
-async fn list(client: &ApiClient) -> Result<Vec<Record>, ClientError> {
+pub(super) async fn list<T: DeserializeOwned>(client: &ApiClient) -> Result<Vec<T>, ClientError> {
     let (mut namespaces, mut after) = (Vec::new(), Some(String::new()));
     while let Some(last) = after {
-        let page: NamespacePage = client.json(&Call::get(format!("{PATH}?limit=1000&after={last}"))).await?;
+        let page: NamespacePage<T> = client.json(&Call::get(format!("{PATH}?limit=1000&after={last}"))).await?;
         namespaces.extend(page.namespaces);
         after = page.next_after.filter(|next| *next > last);
     }

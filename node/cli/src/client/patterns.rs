@@ -1,9 +1,14 @@
 //! `stint patterns`: creates, lists and changes patterns of namespaces.
 
 mod highest_ids;
+mod preview;
+
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use stint_idgen::allocator::NamespaceName;
 
 use super::http::{ApiClient, BRIEF, Call};
 use super::namespaces::{text, with_settings, without_nulls};
@@ -18,8 +23,8 @@ const PATH: &str = "/api/v1/patterns";
 const PER_REQUEST: usize = 100;
 
 #[derive(Debug, Deserialize)]
-struct Patterns {
-    patterns: Vec<Record>,
+struct Patterns<T> {
+    patterns: Vec<T>,
 }
 
 pub(super) async fn run(
@@ -33,8 +38,18 @@ pub(super) async fn run(
             let own = json!({ "pattern": args.pattern, "max_namespaces": args.max_namespaces });
             vec![client.json(&Call::repeatable_post(PATH, &with_settings(own, &args.settings))).await?]
         }
-        PatternsCommand::List(_) => client.json::<Patterns>(&Call::get(PATH)).await?.patterns,
-        PatternsCommand::Set(args) => vec![set(args, &client, console).await?],
+        PatternsCommand::List(_) => list(&client).await?,
+        PatternsCommand::Set(args) => {
+            let mut highest = BTreeMap::new();
+            if let Some(file) = &args.highest_ids {
+                highest = highest_ids::read(file, args.pattern.trim_end_matches('*')).await?;
+                preview::check(args, &highest, &client, console).await?;
+            }
+            if args.dry_run {
+                return Ok(());
+            }
+            vec![set(args, &Vec::from_iter(highest), &client, console).await?]
+        }
     };
     for pattern in patterns.iter().filter(|pattern| pattern.get("paused") == Some(&Value::Bool(true))) {
         let pattern = text(pattern, "pattern");
@@ -43,9 +58,18 @@ pub(super) async fn run(
     if command.output().json { console.print_lines(&patterns) } else { console.print_lines(table(&patterns).lines()) }
 }
 
-async fn set(args: &SetPatternArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<Record> {
+async fn list<T: DeserializeOwned>(client: &ApiClient) -> anyhow::Result<Vec<T>> {
+    Ok(client.json::<Patterns<T>>(&Call::get(PATH)).await?.patterns)
+}
+
+async fn set(
+    args: &SetPatternArgs,
+    highest: &[(NamespaceName, u64)],
+    client: &ApiClient,
+    console: &mut Console<'_>,
+) -> anyhow::Result<Record> {
     if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
-        let all = client.json::<Patterns>(&Call::get(PATH)).await?.patterns;
+        let all: Vec<Record> = list(client).await?;
         if let Some(pattern) = all.iter().find(|pattern| text(pattern, "pattern") == args.pattern) {
             floors::confirm(pattern, floor, None, console)?;
         }
@@ -54,8 +78,7 @@ async fn set(args: &SetPatternArgs, client: &ApiClient, console: &mut Console<'_
         request["max_namespaces"] = args.max_namespaces.into();
         Call::patch(format!("{PATH}/{}", args.pattern), &without_nulls(request))
     };
-    if let Some(file) = &args.highest_ids {
-        let highest: Vec<_> = highest_ids::read(file, args.pattern.trim_end_matches('*')).await?.into_iter().collect();
+    if !highest.is_empty() {
         for some in highest.chunks(PER_REQUEST) {
             let some: Value = some.iter().cloned().collect();
             client.json::<Record>(&change(json!({ "resume": true, "highest_ids": some }))).await?;

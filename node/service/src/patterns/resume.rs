@@ -1,10 +1,11 @@
 //! Resumes the namespaces that match a pattern, such as `tickets.*`, after a restore has paused them. Each continues
-//! above its own highest ID. Every step can be repeated.
+//! above its own highest ID. A request is checked before its first step, and every step can be repeated.
 
 use futures_util::future::try_join_all;
 use stint_idgen::allocator::{Command, NamespaceName, PatternStatus};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::coordination::Listed;
+use stint_model::domain::resumption::{Counter, ListError, Tenants, Unlisted};
+use stint_model::ports::coordination::{Listed, NamespaceReport, NamespaceStatus};
 use stint_model::ports::id_source::{IdError, submit};
 
 use super::{ManagePatterns, PatternChange};
@@ -12,9 +13,6 @@ use crate::namespaces::NamespaceError;
 
 /// The most namespaces in one change. Their commands are sent at once, so that they share commits.
 const MAX_NAMESPACES: usize = 100;
-
-/// How many namespaces an error names.
-const NAMED: usize = 10;
 
 /// A namespace, and the counter at which it continues.
 type Floor = (NamespaceName, u64);
@@ -24,7 +22,7 @@ fn invalid(field: &'static str, reason: impl Into<String>) -> NamespaceError {
 }
 
 impl ManagePatterns {
-    /// Validates the request's `highest_ids`, and returns the counter at which each of these namespaces continues.
+    /// Checks a request to resume, and returns the counter at which each namespace in its `highest_ids` continues.
     pub(super) async fn own_floors(
         &self,
         pattern: &PatternStatus,
@@ -40,28 +38,36 @@ impl ManagePatterns {
         if highest_ids.len() > MAX_NAMESPACES {
             return Err(invalid("highest_ids", format!("name at most {MAX_NAMESPACES} namespaces in each request")));
         }
-        try_join_all(highest_ids.iter().map(|(name, highest)| self.floor_above(pattern, name, *highest))).await
+        if !resume {
+            return Ok(Vec::new());
+        }
+        let unlisted = Unlisted::of(complete, floor);
+        let tenants = self.tenants(pattern, change, unlisted).await?;
+        tenants.check(highest_ids, unlisted)?;
+        highest_ids.iter().map(|(name, id)| Ok((name.clone(), tenants.counter(name)?.position_above(*id)))).collect()
     }
 
-    async fn floor_above(
+    /// Reads the namespaces that a change concerns.
+    async fn tenants(
         &self,
         pattern: &PatternStatus,
-        name: &NamespaceName,
-        highest: u64,
-    ) -> Result<Floor, NamespaceError> {
-        let stored = self.allocator.namespace(name).await?;
-        if !pattern.covers(name) || stored.as_ref().is_some_and(|stored| stored.shape.is_some()) {
-            return Err(invalid("highest_ids", format!("`{name}` is no counter of the pattern `{}*`", pattern.prefix)));
+        change: &PatternChange,
+        unlisted: Unlisted,
+    ) -> Result<Tenants, NamespaceError> {
+        let listed = try_join_all(change.highest_ids.keys().map(|name| self.allocator.namespace(name))).await?;
+        let mut reports: Vec<_> = listed.into_iter().flatten().collect();
+        if unlisted != Unlisted::StayPaused {
+            let (status, condition) = self.allocator.status_with(&Listed::Refusing).await?;
+            reports.extend(status.namespaces.into_iter().map(|namespace| condition.report(namespace)));
         }
-        let (spec, lowest) = stored.map_or((pattern.spec, pattern.floor), |it| (it.status.spec, it.status.floor));
-        if highest >= spec.limit {
-            return Err(invalid(
-                "highest_ids",
-                format!("`{name}` has no ID {highest}: its IDs end below {}", spec.limit),
-            ));
-        }
-        // The allocators' counter (`lowest`) can be higher, if the last issued IDs never reached the client's table.
-        Ok((name.clone(), spec.counter_from(highest + 1).unwrap_or_else(|| spec.counter_limit()).max(lowest)))
+        let PatternStatus { spec, floor, paused, .. } = *pattern;
+        Ok(Tenants {
+            prefix: pattern.prefix.clone(),
+            template: Counter { spec, floor: spec.id(floor).unwrap_or(spec.limit), paused, compact: false, granted: 0 },
+            count: pattern.namespaces,
+            max_count: change.max_namespaces.unwrap_or(pattern.max_namespaces),
+            known: reports.into_iter().filter(|report| pattern.covers(&report.status.name)).map(tenant).collect(),
+        })
     }
 
     /// Resumes each paused namespace at its counter in `floors`, and recreates any that a restore has lost. Returns the
@@ -82,30 +88,19 @@ impl ManagePatterns {
         submit(&*self.allocator, Command::BeginNamespace { name: name.clone() }).await?;
         submit(&*self.allocator, Command::Resume { namespace: name.clone(), floor: *floor }).await.map(drop)
     }
+}
 
-    /// Checks that the operator's list of highest IDs has covered every namespace in use. An incomplete list may come
-    /// from the wrong table or column, and trusting it would repeat IDs.
-    pub(super) async fn check_complete(&self, pattern: &PatternStatus) -> Result<(), NamespaceError> {
-        let (status, condition) = self.allocator.status_with(&Listed::Refusing).await?;
-        let missing: Vec<_> = status
-            .namespaces
-            .iter()
-            .filter(|it| {
-                pattern.covers(&it.name)
-                    && condition.paused.contains(&it.name)
-                    && !condition.shapes.contains_key(&it.name)
-            })
-            .filter(|it| it.totals.granted > 0 || it.floor > pattern.floor)
-            .map(|it| format!("`{}`", it.name))
-            .collect();
-        if missing.is_empty() {
-            return Ok(());
+fn tenant(NamespaceReport { status, paused, shape, compact, .. }: NamespaceReport) -> (NamespaceName, Option<Counter>) {
+    let NamespaceStatus { name, spec, floor, totals, .. } = status;
+    let floor = spec.id(floor).unwrap_or(spec.limit);
+    (name, shape.is_none().then_some(Counter { spec, floor, paused, compact, granted: totals.granted }))
+}
+
+impl From<ListError> for NamespaceError {
+    fn from(error: ListError) -> Self {
+        match error {
+            ListError::Invalid { field, reason } => invalid(field, reason),
+            ListError::Refused(refusal) => IdError::Refused(refusal).into(),
         }
-        let (count, names) = (missing.len(), missing[..missing.len().min(NAMED)].join(", "));
-        let reason = format!(
-            "the list lacks {count} of the namespaces in use, such as {names}, so the pattern stays paused; \
-             add each with its highest ID, or with 0 if your table has none"
-        );
-        Err(invalid("complete", reason))
     }
 }

@@ -64,3 +64,50 @@ async fn after_a_restore_each_tenant_resumes_above_its_own_id_and_others_only_if
     }
     assert_eq!(client.get(PATTERNS).await.json()["patterns"][0]["compact"], true);
 }
+
+#[tokio::test]
+async fn a_refused_list_of_highest_ids_and_a_dry_run_change_nothing() {
+    let dev = Dev::start_at("2027-01-05 12:00:00").await;
+    let pattern = json!({ "pattern": "tickets.*", "compact": true, "max": 9_999, "max_namespaces": 160 });
+    create(&dev.program.client(), PATTERNS, &pattern).await;
+    for name in ["tickets.m..ller", "tickets.7"] {
+        draw(&dev.program.client(), name, 5).await;
+    }
+    let dev = dev.restart("cp -a data backup && rm -r data && mv backup data", &[]).await;
+    let (client, file) = (dev.program.client(), dev.home.path().join("highest.txt"));
+    let resume = async |rows: &[u8], flags: &str| {
+        fs::write(&file, rows).unwrap();
+        stint(&dev.program, &format!("patterns set tickets.* --resume --highest-ids {} {flags}", file.display())).await
+    };
+    let tenants = async || client.get("/api/v1/namespaces?after=tickets").await.json();
+    let before = tenants().await;
+    assert!(client.get("/api/v1/diagnosis").await.text().contains("--highest-ids FILE"));
+
+    let many = |count: u32| (0..count).map(|number| format!("{number},9")).collect::<Vec<_>>().join("\n");
+    for (rows, flags, reason) in [
+        (many(150).into_bytes(), "--complete", "`tickets.m..ller`"),
+        (many(150).into_bytes(), "--floor 5", " 6"),
+        (many(150).into_bytes(), "--floor 20000", "no ID"),
+        (many(170).into_bytes(), "--floor 6", "--max-namespaces 171"),
+        (format!("{}\nzoo,10000", many(150)).into_bytes(), "--floor 6", "no ID 10000"),
+        (b"7,9\nM\xfcller,9".to_vec(), "--complete", "UTF-8"),
+    ] {
+        let said = last_line(&resume(&rows, flags).await, 1);
+        assert!(said.contains(reason), "{said}");
+        assert_eq!(tenants().await, before, "{said}");
+    }
+    let incomplete = json!({ "resume": true, "complete": true, "highest_ids": { "tickets.7": 9 } });
+    assert_invalid(&client.patch("/api/v1/patterns/tickets.*", &incomplete).await, "complete");
+
+    let rows = "7,2\nMüller,5\na@b.com,30".as_bytes();
+    let dry_run = resume(rows, "--complete --dry-run").await;
+    assert!(String::from_utf8_lossy(&dry_run.stdout).contains("tickets.a.b.com"), "{dry_run:?}");
+    assert!(String::from_utf8_lossy(&dry_run.stderr).contains("a higher ID than the file (`tickets.7`)"));
+    assert_eq!(tenants().await, before);
+    for round in 0..2 {
+        assert!(resume(rows, "--complete").await.status.success());
+        for (tenant, id) in [("7", 6), ("m..ller", 6), ("a.b.com", 31)] {
+            assert_eq!(next(&client, &format!("tickets.{tenant}")).await, id + round);
+        }
+    }
+}

@@ -30,6 +30,8 @@ fn file(node: &TestNode, name: &str, content: impl AsRef<[u8]>) -> String {
 #[tokio::test]
 async fn commands_manage_domains_and_never_mistake_a_link_for_that_of_another_domain() {
     let node = TestNode::start().await;
+    let no_image = file(&node, "logo.txt", "Shop");
+    assert_eq!(stint(&node, &node.key, &format!("domains add go.test --logo {no_image}")).await.0, 1);
     let logo = file(&node, "logo.svg", "<svg xmlns=\"http://www.w3.org/2000/svg\"/>");
     done(&node, &format!("domains add go.test --name Shop --home-url https://example.com/ --logo {logo}")).await;
     assert!(stint(&node, &node.key, "domains add go.test").await.1.contains("stint domains set"));

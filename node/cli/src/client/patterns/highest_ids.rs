@@ -7,6 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::redis_key::namespace_of;
 use tokio::io::AsyncReadExt as _;
 
 use crate::client::counters::is_frame_of_psql;
@@ -15,8 +16,9 @@ use crate::client::table::printable;
 /// The largest file: twice what 10,000 lines of maximum length take in UTF-16.
 const MAX_BYTES: usize = 4 << 20;
 
-/// The highest ID of each namespace. Tenants are named with or without the pattern's `prefix`.
-pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<String, u64>> {
+/// The highest ID of each namespace. Tenants are named with or without the pattern's `prefix`, and get the same
+/// namespaces as their keys on the Redis port.
+pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<NamespaceName, u64>> {
     let reading = async {
         let mut bytes = Vec::new();
         tokio::fs::File::open(path).await?.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes).await?;
@@ -27,46 +29,81 @@ pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<S
     reading.await.with_context(|| format!("cannot use {}", path.display()))
 }
 
-fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<String, u64>> {
-    let (mut highest, mut has_begun, mut has_full_names, mut rows) = (BTreeMap::<String, u64>::new(), false, None, 0);
-    for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
-        if is_frame_of_psql(line.trim()) {
-            let count = line.trim_matches(|c: char| !c.is_ascii_digit()).parse::<u64>();
-            ensure!(count.is_err() || count == Ok(rows), "line {number} says {}, but the file has {rows}", line.trim());
-            continue;
-        }
-        let is_separator = |c: char| c.is_whitespace() || matches!(c, '|' | ',' | ';' | '"' | '\u{feff}');
-        let cells: Vec<_> = line.split(is_separator).filter(|cell| !cell.is_empty()).collect();
-        let Some(last) = cells.last() else { continue };
-        let is_heading =
-            cells.len() > 1 && !["NULL", "null", "\\N"].contains(last) && !last.contains(|c: char| c.is_ascii_digit());
-        if !std::mem::replace(&mut has_begun, true) && is_heading {
-            continue;
-        }
-        let shown = || printable(line.trim()).chars().take(80).collect::<String>();
-        let (name, id) =
-            row(&cells, prefix, &mut has_full_names).with_context(|| format!("line {number}, `{}`", shown()))?;
-        rows += 1;
-        // A tenant can occur twice, if the results of several tables were concatenated.
+fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<NamespaceName, u64>> {
+    let rows = rows(text)?;
+    ensure!(!rows.is_empty(), "it has no line with a tenant and its highest ID");
+    let name_of = |key: &str| namespace_of(key.as_bytes(), String::new());
+    let has_full_names = rows.iter().all(|(key, _)| name_of(key).is_ok_and(|name| name.as_str().starts_with(prefix)));
+    let mut highest = BTreeMap::<NamespaceName, u64>::new();
+    for (tenant, id) in rows {
+        // Under the pattern `t-*`, a tenant `t-shirts` can't be told from a full name.
+        ensure!(
+            has_full_names || !tenant.replace(':', ".").to_ascii_lowercase().starts_with(prefix),
+            "only some names begin with `{prefix}`, such as `{}`; put it before every tenant",
+            shown(&tenant)
+        );
+        let name = if has_full_names { name_of(&tenant)? } else { name_of(&format!("{prefix}{tenant}"))? };
+        // Tenants such as `a@b` and `a.b` share a namespace, and the results of several tables may have been joined.
         highest.entry(name).and_modify(|known| *known = id.max(*known)).or_insert(id);
     }
-    ensure!(!highest.is_empty(), "it has no line with a tenant and its highest ID");
     Ok(highest)
 }
 
-/// Parses a row into a namespace and its highest ID. All rows or none must have the prefix, which `has_full_names`
-/// tracks: under the pattern `t-*`, a tenant `t-shirts` would look like a full name.
-fn row(cells: &[&str], prefix: &str, has_full_names: &mut Option<bool>) -> anyhow::Result<(String, u64)> {
-    let [tenant, id] = cells else { bail!("give two columns, the tenant and its highest ID") };
-    let id = id.parse().ok().context("the second column must be a whole number")?;
-    let tenant = tenant.replace(':', ".").to_ascii_lowercase();
-    let is_full = tenant.starts_with(prefix);
-    ensure!(
-        *has_full_names.get_or_insert(is_full) == is_full,
-        "only some names begin with `{prefix}`; put it before every tenant"
-    );
-    let name = if is_full { tenant } else { format!("{prefix}{tenant}") };
-    Ok((name.parse::<NamespaceName>()?.into(), id))
+/// The tenant and the ID of each line.
+fn rows(text: &str) -> anyhow::Result<Vec<(String, u64)>> {
+    let (mut rows, mut has_begun, mut splits_at_spaces) = (Vec::new(), false, false);
+    for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
+        let line = line.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        if is_frame_of_psql(line) {
+            let (count, found) = (line.trim_matches(|c: char| !c.is_ascii_digit()).parse::<usize>(), rows.len());
+            ensure!(count.is_err() || count == Ok(found), "line {number} says {line}, but the file has {found}");
+            continue;
+        }
+        // The comma comes last, so that `acme|1,024` is refused, and not read as the tenant `acme|1`.
+        let separator = ['|', '\t', ';', ','].into_iter().find(|it| split(line, Some(*it)).nth(1).is_some());
+        let cells: Vec<_> = split(line, separator).map(unquoted).filter(|cell| !cell.is_empty()).collect();
+        let Some(last) = cells.last().map(String::as_str) else { continue };
+        let is_heading =
+            cells.len() > 1 && !["NULL", "null", "\\N"].contains(&last) && !last.contains(|c: char| c.is_ascii_digit());
+        if !std::mem::replace(&mut has_begun, true) && is_heading {
+            continue;
+        }
+        splits_at_spaces |= separator.is_none();
+        rows.push(row(cells).with_context(|| format!("line {number}, `{}`", shown(line)))?);
+    }
+    // Among lines like `beta 7`, the line `acme 1,024` doesn't mean the tenant `acme 1`.
+    if let Some((tenant, _)) = rows.iter().find(|(tenant, _)| splits_at_spaces && tenant.contains(' ')) {
+        bail!("`{}` has a space, which separates the columns of other lines", shown(tenant));
+    }
+    Ok(rows)
+}
+
+/// Splits a line at each separator outside of quotes. Without a separator, white space splits it.
+fn split(line: &str, separator: Option<char>) -> impl Iterator<Item = &str> {
+    let mut is_quoted = false;
+    line.split(move |c: char| {
+        is_quoted ^= c == '"';
+        !is_quoted && separator.map_or(c.is_whitespace(), |separator| c == separator)
+    })
+}
+
+fn unquoted(cell: &str) -> String {
+    let cell = cell.trim();
+    let inner = cell.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    inner.map_or_else(|| cell.to_owned(), |inner| inner.replace("\"\"", "\""))
+}
+
+fn row(cells: Vec<String>) -> anyhow::Result<(String, u64)> {
+    // A guess at the encoding could give a tenant another namespace than its key has.
+    ensure!(!cells.iter().any(|cell| cell.contains(['\u{fffd}', '\0'])), "it can't be decoded; save the file as UTF-8");
+    let Ok([tenant, id]) = <[String; 2]>::try_from(cells) else {
+        bail!("give two columns, the tenant and its highest ID")
+    };
+    Ok((tenant, id.trim().parse().ok().context("the second column must be a whole number")?))
+}
+
+fn shown(text: &str) -> String {
+    printable(text).chars().take(80).collect()
 }
 
 #[cfg(test)]
@@ -82,16 +119,38 @@ mod tests {
             "\"Tenant\";\"Highest ID\"\r\n\"acme\";\"41\"\r\n7;2\r\n;\r\n",
             "t.acme\t41\nt:7\t2\nT.Acme\t5\n",
         ] {
-            assert_eq!(parse(text, "t.").unwrap(), [("t.7".to_owned(), 2), ("t.acme".to_owned(), 41)].into(), "{text}");
+            assert_eq!(listed(text), "t.7=2 t.acme=41", "{text}");
         }
+    }
+
+    fn listed(text: &str) -> String {
+        parse(text, "t.").unwrap().iter().map(|(name, id)| format!("{name}={id}")).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn tenants_get_the_namespaces_of_their_redis_keys() {
+        assert_eq!(listed("a@b.com,3\nMüller,9\nMöller,4\nt@x,1"), "t.a.b.com=3 t.m..ller=9 t.t.x=1");
+        assert_eq!(listed("\"Acme, \"\"A\"\"\",3\n Beta, Inc | 4"), "t.acme...a.=3 t.beta..inc=4");
+        assert_eq!(listed(":1:t:acme 3\nt:{7} 4"), "t.7=4 t.acme=3");
+        assert_eq!(listed(&format!("{},1", "x".repeat(99))), format!("t.{}=1", "x".repeat(62)));
     }
 
     #[test]
     fn a_doubtful_line_refuses_the_file() {
-        for text in ["acme,\nb,2", "acme,\"1,024\"", "acme,1e6", "acme,-1", "a b,1", "a/b,1", ",5", "b,NULL\na,1"] {
+        for text in [
+            "acme,\nb,2",
+            "acme,\"1,024\"",
+            "acme,1e6",
+            "acme,-1",
+            "a|1,024",
+            "a,b,1",
+            "M\u{fffd}ller,1",
+            ",5",
+            "b,NULL\na,1",
+        ] {
             assert!(parse(text, "t.").unwrap_err().to_string().starts_with("line 1,"), "{text}");
         }
-        for text in ["tenant,max\n", "a|1\n(2 rows)", "a,1\nt.shirts,2"] {
+        for text in ["tenant,max\n", "a|1\n(2 rows)", "a,1\nt.shirts,2", "a 1,024\nb 7"] {
             assert!(parse(text, "t.").is_err(), "{text}");
         }
     }

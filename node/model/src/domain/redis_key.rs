@@ -4,22 +4,21 @@
 
 use stint_idgen::allocator::NamespaceName;
 
-use crate::problem::{Problem, ProblemKind};
-
-/// The length of the longest name.
-const MAX_NAME: usize = 64;
+/// The key has no namespace.
+#[derive(Debug, thiserror::Error)]
+#[error("a key needs a letter from a to z, with which its namespace begins")]
+pub struct KeyWithoutLetter;
 
 /// The namespace of `key`. The name is written into `buffer`, so a caller that keeps its buffer allocates nothing.
-pub(super) fn namespace_of(key: &[u8], mut buffer: String) -> Result<NamespaceName, Problem> {
+#[inline]
+pub fn namespace_of(key: &[u8], mut buffer: String) -> Result<NamespaceName, KeyWithoutLetter> {
     let kept = key.iter().skip_while(|byte| !byte.is_ascii_alphabetic()).filter(|byte| !matches!(byte, b'{' | b'}'));
     buffer.clear();
-    buffer.extend(kept.take(MAX_NAME).map(|byte| match byte.to_ascii_lowercase() {
+    buffer.extend(kept.take(NamespaceName::MAX_LEN).map(|byte| match byte.to_ascii_lowercase() {
         byte @ (b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-') => char::from(byte),
         _ => '.',
     }));
-    NamespaceName::try_from(buffer).map_err(|_| {
-        Problem::new(ProblemKind::InvalidField, "a key needs a letter from a to z, with which its namespace begins")
-    })
+    NamespaceName::try_from(buffer).map_err(|_| KeyWithoutLetter)
 }
 
 #[cfg(test)]
