@@ -28,7 +28,7 @@ use stint_model::ports::clock::SystemClock;
 use stint_model::ports::entropy::OsEntropy;
 use stint_service::keys_file::KeysFile;
 use stint_tasks::lifecycle::Signals;
-use stint_telemetry::log;
+use stint_telemetry::log::{self, print_error};
 use stint_telemetry::traces::Traces;
 
 use crate::app::{
@@ -45,10 +45,12 @@ pub fn main(manual: Manual) -> ExitCode {
             return ExitCode::from(error.exit_code());
         }
     };
-    run(invocation, manual).unwrap_or_else(|error| {
+    let code = run(invocation, manual).unwrap_or_else(|error| {
         print_error(&format!("stint: {error:#}"));
         ExitCode::FAILURE
-    })
+    });
+    log::flush();
+    code
 }
 
 fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
@@ -411,14 +413,11 @@ fn quoted(text: &str) -> String {
 }
 
 fn print_output(text: &str) -> anyhow::Result<ExitCode> {
+    // On a terminal, earlier log lines belong above the text.
+    log::flush();
     let mut stdout = std::io::stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(error).context("can't write to stdout"),
         _ => Ok(ExitCode::SUCCESS),
     }
-}
-
-fn print_error(text: &str) {
-    // If stderr is closed, there is no other way to report the error.
-    let _ = writeln!(std::io::stderr(), "{text}");
 }

@@ -11,6 +11,7 @@ use stint_model::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
+use stint_telemetry::log::{self, AUDIT_TARGET};
 
 /// The timeout for best-effort writes to the audit log.
 const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,6 +38,7 @@ impl AuditLog {
         details: String,
         change: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
+        write_line(by, action, &details).await;
         let entry = self.begin(by, action, details).await?;
         let outcome = change.await;
         self.end(entry, outcome.is_ok()).await;
@@ -55,6 +57,7 @@ impl AuditLog {
         details: String,
         change: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
+        write_line(by, action, &details).await;
         let entry = self.optional(self.begin(by, action, details)).await.flatten();
         let outcome = change.await;
         self.end(entry, outcome.is_ok()).await;
@@ -68,16 +71,10 @@ impl AuditLog {
     }
 
     async fn begin(&self, by: &Identity, action: &str, details: String) -> Result<Option<i64>, StoreError> {
-        let name = by.account.as_deref().unwrap_or(by.name.as_str());
-        // Log collectors select these lines by their target.
-        tracing::info!(
-            target: "stint::service::audit",
-            key_name = %name, key_id = by.key_id, action, details,
-            "an administrative change was requested"
-        );
         let Some(store) = &self.store else { return Ok(None) };
         let at = UnixMs::from_clock(self.clock.unix_ms());
-        let event = AuditEvent { at, key_name: name.to_owned(), key_id: by.key_id, action: action.to_owned(), details };
+        let event =
+            AuditEvent { at, key_name: name_of(by).to_owned(), key_id: by.key_id, action: action.to_owned(), details };
         store.append_event(&event).await.map(Some)
     }
 
@@ -97,4 +94,23 @@ impl AuditLog {
         self.dropped.increment(1);
         None
     }
+}
+
+/// Logs a change, and waits until the line is written.
+async fn write_line(by: &Identity, action: &str, details: &str) {
+    if !tracing::enabled!(target: AUDIT_TARGET, tracing::Level::INFO) {
+        return;
+    }
+    // Audit lines are never dropped, so requests that time out behind a stuck reader must not add any.
+    log::written().await;
+    tracing::info!(
+        target: AUDIT_TARGET,
+        key_name = %name_of(by), key_id = by.key_id, action, details,
+        "an administrative change was requested"
+    );
+    log::written().await;
+}
+
+fn name_of(by: &Identity) -> &str {
+    by.account.as_deref().unwrap_or(by.name.as_str())
 }

@@ -16,6 +16,7 @@ use stint_model::ports::spawn::Spawn;
 use stint_service::cluster::InspectCluster;
 use stint_service::health::Health;
 use stint_tasks::lifecycle::{Readiness, Tasks, raise_open_file_limit};
+use stint_telemetry::log;
 use stint_telemetry::losses::Loss;
 use stint_telemetry::metrics::{AdminMetrics, Registry, RespMetrics};
 use tokio_rustls::TlsAcceptor;
@@ -167,6 +168,7 @@ impl Frontend {
         cluster: Option<Arc<InspectCluster>>,
         runtime: &Runtime,
     ) -> anyhow::Result<SocketAddr> {
+        log::count_dropped(registry.loss(Loss::LogLines));
         let admin = Admin {
             registry: registry.clone(),
             metrics: AdminMetrics::new(registry),

@@ -1,8 +1,14 @@
 //! The log: structured events on stderr, with a filter that can be changed while the process runs.
 
-use std::io::{self, IsTerminal};
-use std::sync::Arc;
+mod queue;
 
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::io::{self, IsTerminal, Write as _};
+use std::panic::PanicHookInfo;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use metrics::Counter;
 use parking_lot::Mutex;
 use tracing::Subscriber;
 use tracing_subscriber::filter::Targets;
@@ -13,6 +19,16 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt, reload};
 
 use stint_config::{LogConfig, LogFilter, LogFormat};
+
+use self::queue::{Queue, QueueWriter};
+
+/// The target of the lines about administrative changes, by which log collectors select them.
+pub const AUDIT_TARGET: &str = "stint::service::audit";
+/// How long an exit or a panic waits for the log's reader.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The lines for stderr, once the log has started.
+static STDERR: OnceLock<&'static Queue> = OnceLock::new();
 
 /// The filter of a running log, which can be changed.
 #[derive(Debug, Clone)]
@@ -28,14 +44,63 @@ pub struct BadFilter(String);
 
 /// Why the log can't be started.
 #[derive(Debug, thiserror::Error)]
-#[error("the log was already started")]
-pub struct AlreadyStarted(#[source] tracing_subscriber::util::TryInitError);
+pub enum StartError {
+    #[error("the log was already started")]
+    AlreadyStarted(#[from] tracing_subscriber::util::TryInitError),
+    #[error("can't start the thread that writes the log")]
+    Thread(#[from] io::Error),
+}
 
-/// Starts the process's log on stderr. Call it once.
-pub fn start(config: &LogConfig) -> Result<LogLevel, AlreadyStarted> {
-    let (subscriber, level) = subscriber(config, io::stderr().is_terminal(), io::stderr);
-    subscriber.try_init().map_err(AlreadyStarted)?;
+/// Starts the process's log on stderr. Call it once, and [`flush`] before the process exits.
+pub fn start(config: &LogConfig) -> Result<LogLevel, StartError> {
+    let queue: &Queue = Box::leak(Box::default());
+    let (subscriber, level) = subscriber(config, io::stderr().is_terminal(), QueueWriter { queue, may_drop: true });
+    subscriber.try_init()?;
+    std::thread::Builder::new().name("stint-log".into()).spawn(|| queue.write_to(io::stderr()))?;
+    STDERR.get_or_init(|| queue);
+    std::panic::set_hook(Box::new(print_panic));
     Ok(level)
+}
+
+/// Counts the lines that are dropped from now on.
+pub fn count_dropped(counter: Counter) {
+    if let Some(queue) = STDERR.get() {
+        *queue.dropped.lock() = Some(counter);
+    }
+}
+
+/// Prints a line of plain text to stderr, after all that was logged before.
+pub fn print_error(text: &str) {
+    let line = format!("{text}\n");
+    match STDERR.get() {
+        Some(queue) => queue.push(line.as_bytes(), false),
+        // If stderr is closed, there is no other way to report the error.
+        None => drop(io::stderr().write_all(line.as_bytes())),
+    }
+}
+
+/// Waits until all that was logged so far is written, however long that takes.
+pub async fn written() {
+    if let Some(queue) = STDERR.get() {
+        queue.written().await;
+    }
+}
+
+/// Blocks until the log is written, for at most two seconds.
+pub fn flush() {
+    if let Some(queue) = STDERR.get() {
+        queue.flush(FLUSH_TIMEOUT);
+    }
+}
+
+/// Replaces Rust's own message, which would wait for a stuck reader without end.
+fn print_panic(panic: &PanicHookInfo<'_>) {
+    print_error(&format!("thread '{}' {panic}", std::thread::current().name().unwrap_or("<unnamed>")));
+    let backtrace = Backtrace::capture();
+    if backtrace.status() == BacktraceStatus::Captured {
+        print_error(&backtrace.to_string());
+    }
+    flush();
 }
 
 /// Creates the log for any writer, without starting it. `terminal` decides what [`LogFormat::Auto`] means.

@@ -39,6 +39,8 @@ pub enum Loss {
     CacheWrites,
     /// Spans that didn't reach the collector of traces.
     Spans,
+    /// Log lines that the reader of standard error didn't take.
+    LogLines,
 }
 
 /// The recent losses of one node. Clones share them.
@@ -63,7 +65,7 @@ struct TrackedCounter {
 
 impl Loss {
     /// All kinds, the most important first.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Connections,
         Self::AdminConnections,
         Self::Accepts,
@@ -76,6 +78,7 @@ impl Loss {
         Self::Records,
         Self::CacheWrites,
         Self::Spans,
+        Self::LogLines,
     ];
 
     /// The label `what` of `stint_dropped_total`.
@@ -93,6 +96,7 @@ impl Loss {
             Self::Records => "records",
             Self::CacheWrites => "cache-writes",
             Self::Spans => "spans",
+            Self::LogLines => "log-lines",
         }
     }
 

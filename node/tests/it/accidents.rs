@@ -6,6 +6,7 @@ mod losses;
 mod one_node;
 mod postgres;
 mod resets;
+mod stuck_log;
 
 use serde_json::Value;
 

@@ -96,10 +96,10 @@ async fn roles_can_be_the_keys_of_an_object(site: &mut Site) {
 async fn only_a_verified_domain_or_a_group_admits(site: &Site) {
     let unverified = json!({ "claims": { "email": "new@example.com", "email_verified": false } });
     let answer = site.try_sign_in("new", &unverified).await;
-    site.refused(&answer, 403, "Your address isn’t verified", "has not verified the address");
+    site.refused(&answer, 403, "Your address isn’t verified", "has not verified the address").await;
     assert!(answer.text().contains("Authentik") && site.last_refusal().contains("email_verified: false"));
     let answer = site.try_sign_in("guest", &person("&lt.guest@example.org", &["/writers", "/it"])).await;
-    site.refused(&answer, 403, "This account has no access", "neither sso.domains nor sso.groups");
+    site.refused(&answer, 403, "This account has no access", "neither sso.domains nor sso.groups").await;
     assert!(!answer.text().contains("&lt.") && answer.header("referrer-policy") == "no-referrer");
     assert!(["guest@example.org", "/writers"].iter().all(|fact| site.last_refusal().contains(fact)));
     site.sign_in("guest", &person("guest@example.org", &["/agency"])).await;
@@ -112,7 +112,7 @@ async fn claims_can_be_texts_or_come_from_the_userinfo_endpoint(site: &Site) {
     let mut plan = json!({ "userinfo": editor()["claims"] });
     assert_eq!(rights(&mut site.sign_in("editor", &plan).await).await, [true, true, false]);
     plan["userinfo"]["sub"] = "somebody else".into();
-    site.refused(&site.try_sign_in("editor", &plan).await, 403, UNCONFIRMED, "another subject");
+    site.refused(&site.try_sign_in("editor", &plan).await, 403, UNCONFIRMED, "another subject").await;
 }
 
 async fn a_token_that_fails_any_check_is_refused(site: &Site) {
@@ -126,7 +126,7 @@ async fn a_token_that_fails_any_check_is_refused(site: &Site) {
         ("signature", json!("none"), "none"),
         ("signature", json!("secret"), "HS256"),
     ] {
-        site.refused(&site.try_sign_in("editor", &with(editor(), name, fault)).await, 403, UNCONFIRMED, reason);
+        site.refused(&site.try_sign_in("editor", &with(editor(), name, fault)).await, 403, UNCONFIRMED, reason).await;
     }
 }
 
@@ -144,15 +144,15 @@ async fn a_callback_works_once_and_only_in_its_own_browser(site: &Site) {
         (format!("error=access_denied&state={state}"), &own.cookie, 403, "You weren’t signed in", "access_denied"),
         (format!("code={code}&state={state}&iss=https://id.example.org"), &own.cookie, 403, UNCONFIRMED, "came back"),
     ] {
-        site.refused(&site.open(&format!("/ui/sso/callback?{query}"), cookie).await, status, title, reason);
+        site.refused(&site.open(&format!("/ui/sso/callback?{query}"), cookie).await, status, title, reason).await;
     }
     assert_eq!(site.plan(&editor()).await["/o/token/"], Value::Null, "the provider wasn't asked");
     // PKCE: an authorization code doesn't work for another sign-in attempt.
     let swapped = Return { path: other.path.replace(&parameter(&other, "code"), &code), ..other.clone() };
-    site.refused(&site.arrive(&swapped).await, 400, INVALID, "invalid_grant");
+    site.refused(&site.arrive(&swapped).await, 400, INVALID, "invalid_grant").await;
     let path = format!("/ui/sso/callback?code={code}&state={state}&iss={}/o/", site.provider_url);
     site.admitted(&site.open(&path, &format!("city=Zürich; {}", own.cookie)).await);
-    site.refused(&site.arrive(&own).await, 400, INVALID, "invalid_grant");
+    site.refused(&site.arrive(&own).await, 400, INVALID, "invalid_grant").await;
     assert!(!site.log().contains(&code) && !site.log().contains(&state));
 }
 
@@ -177,7 +177,7 @@ async fn a_wrong_secret_is_named_and_codes_count_as_guesses(site: &mut Site) {
     site.restart(&[("STINT_SSO__CLIENT_SECRET", "outdated"), ("STINT_HTTP__LIMITS__GUESS", "3/1h")]).await;
     site.plan(&editor()).await;
     let back = site.visit_provider("editor").await;
-    site.refused(&site.arrive(&back).await, 403, UNCONFIRMED, "sso.client_secret");
+    site.refused(&site.arrive(&back).await, 403, UNCONFIRMED, "sso.client_secret").await;
     let statuses = in_parallel(1, 0..4, |_| async { site.arrive(&back).await.status.as_u16() }).await;
     assert_eq!(statuses, [403, 403, 429, 429]);
     assert_eq!(site.plan(&editor()).await["/o/token/"], 3);
@@ -188,7 +188,7 @@ async fn a_provider_that_is_down_blocks_only_new_sign_ins(site: &mut Site, stop_
     site.restart(&[]).await;
     let began = tokio::time::Instant::now();
     for answer in in_parallel(4, 0..20, |_| site.open("/ui/sso", "")).await {
-        site.refused(&answer, 503, UNAVAILABLE, "answered 503");
+        site.refused(&answer, 503, UNAVAILABLE, "answered 503").await;
     }
     let finding = site.admin.get("/api/v1/diagnosis").await.json()["findings"][0].to_string();
     assert!(finding.contains("requests fail for GET /ui/sso") && finding.contains("answered 503"), "{finding}");
@@ -197,7 +197,7 @@ async fn a_provider_that_is_down_blocks_only_new_sign_ins(site: &mut Site, stop_
     eventually("the provider is used again", || async { site.open("/ui/sso", "").await.status == 303 }).await;
     let (mut browser, back) = (site.sign_in("editor", &editor()).await, site.visit_provider("editor").await);
     stop_provider().await;
-    site.refused(&site.arrive(&back).await, 503, UNAVAILABLE, "/o/token/");
+    site.refused(&site.arrive(&back).await, 503, UNAVAILABLE, "/o/token/").await;
     assert_eq!(rights(&mut browser).await, [true, true, false]);
     assert_eq!(site.admin.get("/api/v1/links").await.status, 200);
     assert!(site.admin_port.try_get("/readyz").await);

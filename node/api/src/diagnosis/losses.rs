@@ -50,6 +50,10 @@ pub(super) fn advice(loss: Loss, count: u64) -> Advice {
             "Check the load of Redis and its network. Until then, the database has more to do.",
         ),
         Loss::Spans => ("this node drops traces", "Repair the collector (trace.endpoint), or raise trace.one_in."),
+        Loss::LogLines => (
+            "this node drops log lines",
+            "Repair what reads its standard error. While that is stuck, administrative changes time out.",
+        ),
     };
     let section = match loss {
         Loss::Clicks => "stintclicksshed",

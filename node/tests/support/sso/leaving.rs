@@ -27,7 +27,7 @@ pub(super) async fn a_refusal_ends_all_rights(site: &Site) {
     make_key(&mut session, "spare", "admin").await;
 
     let answer = site.try_sign_in("boss", &person("boss@example.org", &[])).await;
-    site.refused(&answer, 403, "This account has no access", "neither sso.domains nor sso.groups");
+    site.refused(&answer, 403, "This account has no access", "neither sso.domains nor sso.groups").await;
     assert!(audited(&site.admin, 1).await[0].starts_with(&format!("{WHO} person.refuse {WHO} has lost all roles")));
     assert!(!session.is_signed_in().await);
     assert_eq!(session.another().accept(&token(&shown), "Ally", PASSWORD).await.status, 404);
@@ -59,7 +59,7 @@ pub(super) async fn a_removed_person_is_erased_and_stays_out(site: &Site) {
     assert_eq!(session.another().accept(&older, "Back", PASSWORD).await.status, 404);
 
     let answer = site.try_sign_in("subject", &leaver).await;
-    site.refused(&answer, 403, "You were removed from this site", "was removed");
+    site.refused(&answer, 403, "You were removed from this site", "was removed").await;
     for path in ["/ui/people/all", &page] {
         assert!(!operator.open(path).await.text().to_lowercase().contains("leaver"), "{path}");
     }

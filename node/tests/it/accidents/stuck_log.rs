@@ -1,0 +1,55 @@
+//! A node whose standard error nobody reads.
+
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::net::unix::pipe::{OpenOptions, Receiver};
+
+use crate::support::{Cluster, DEADLINE, Program, create_orders, draw, eventually, in_parallel};
+
+/// A node with the namespace `orders`, after it has begun to drop log lines.
+async fn stuck_node(cluster: &Cluster) -> (Program, Receiver) {
+    let fifo = cluster.log_file("serve-1");
+    assert!(tokio::process::Command::new("mkfifo").arg(&fifo).status().await.unwrap().success());
+    let log = OpenOptions::new().open_receiver(fifo).unwrap();
+    let node = cluster.serve(1, &[("STINT_HTTP__REQUEST_TIMEOUT", "3s")]).await;
+    create_orders(&node.client()).await;
+    set_level(&node, "trace").await;
+    eventually("dropped lines", || async {
+        in_parallel(8, 0..40, |_| async { node.client().get("/api/v1/namespaces/orders").await }).await;
+        node.admin_client().sample::<u64>("stint_dropped_total{what=\"log-lines\"}").await > Some(0)
+    })
+    .await;
+    set_level(&node, "info").await;
+    (node, log)
+}
+
+async fn set_level(node: &Program, level: &'static str) {
+    let admin = node.admin_client();
+    assert_eq!(admin.send(admin.request(http::Method::PUT, "/log-level", &[], level.into())).await.status, 200);
+}
+
+#[tokio::test]
+async fn ids_are_issued_and_an_administrative_change_waits_for_its_audit_line() {
+    let cluster = Cluster::of(1).start_all().await;
+    let (node, log) = stuck_node(&cluster).await;
+    let (client, invoices) = (node.client(), json!({ "name": "invoices" }));
+    assert_eq!(draw(&client, 2).await, [1, 2]);
+    assert_eq!(client.post("/api/v1/namespaces", &invoices).await.status, 503);
+    assert_eq!(client.get("/api/v1/namespaces/invoices").await.status, 404);
+
+    let mut lines = BufReader::new(log).lines();
+    let mut read_to = async |text: &str| {
+        let found = async { while !lines.next_line().await.unwrap().unwrap().contains(text) {} };
+        tokio::time::timeout(DEADLINE, found).await.expect(text);
+    };
+    read_to("log lines were dropped").await;
+    assert_eq!(client.post("/api/v1/namespaces", &invoices).await.status, 201);
+    read_to("`invoices`").await;
+}
+
+#[tokio::test]
+async fn the_node_still_stops() {
+    let cluster = Cluster::of(1).start_all().await;
+    let (node, _log) = stuck_node(&cluster).await;
+    assert_eq!(node.terminate().await, Some(0));
+}
