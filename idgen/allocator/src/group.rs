@@ -41,6 +41,7 @@ use self::proposer::Proposer;
 pub(crate) use self::rollback::OtherHistory;
 pub use self::status::Calendar;
 use self::survey::Survey;
+use self::watch::MissedAnswers;
 use super::audit;
 pub use super::disk::Storage;
 use super::disk::{Cluster, Identity, MemberDisk};
@@ -112,8 +113,7 @@ pub struct Group {
     distrusted: Notify,
     /// Held while the marker file is changed that says whether the data directory is a restored copy.
     marking: tokio::sync::Mutex<()>,
-    /// The leader that doesn't answer this member's polls, if any, and how many polls in a row it has missed.
-    missed_answers: Mutex<(Option<NodeId>, u32)>,
+    missed_answers: Mutex<MissedAnswers>,
     /// For each lagging member: its last replicated entry, and since when it has made no progress.
     behind: Mutex<BTreeMap<NodeId, (Option<LogId>, Instant)>>,
     /// After a rollback of the log, the leader skips the IDs that lost entries may have granted. This is the timestamp

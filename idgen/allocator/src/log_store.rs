@@ -5,6 +5,7 @@
 
 mod damage_check;
 mod disk;
+mod free_space;
 mod health;
 mod job;
 mod original;
@@ -35,6 +36,7 @@ use tokio::sync::{mpsc, oneshot};
 pub use disk::StoreError;
 
 use self::disk::{Disk, Recovered};
+use self::free_space::FreeSpace;
 use self::health::Health;
 use self::job::{Ack, Job, Op};
 use self::shared::Shared;
@@ -75,6 +77,7 @@ impl LogStore {
             disk: Mutex::new(Some(Arc::clone(&disk))),
             health: Health::new(options),
             dir: dir.map(Path::to_owned),
+            free_space: dir.map(FreeSpace::watch).transpose().map_err(StoreError::Thread)?,
             marking: Arc::default(),
             is_copy: found.is_copy,
             writer_ended: Mutex::new(Some(on_end)),
@@ -123,7 +126,7 @@ impl LogStore {
 #[async_trait]
 impl MemberDisk for LogStore {
     fn free_bytes(&self) -> Option<u64> {
-        crate::disk::free_bytes(self.shared.dir.as_ref()?)
+        self.shared.free_space.as_ref()?.bytes()
     }
 
     fn failure(&self) -> Option<String> {
@@ -189,7 +192,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             Bound::Excluded(index) => *index,
             Bound::Unbounded => u64::MAX,
         };
-        self.shared.read(start, end)
+        self.shared.read(start, end).await
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

@@ -140,6 +140,8 @@ impl AllocatorMember {
             free_bytes: self.group().and_then(|group| group.free_bytes()),
             write_time: self.group().map(|group| group.write_time()).unwrap_or_default(),
             cannot_call: self.group().and_then(|group| group.cannot_call()),
+            is_one_way: self.group().is_some_and(|group| group.is_one_way()),
+            healthy_peers: self.group().map(|group| group.healthy_peers()).unwrap_or_default(),
             entry_version: Some(ENTRY_VERSION),
             clock_ms: Some(self.options.group.clock.unix_ms()),
             standing: self.group().map(|group| group.standing()).unwrap_or_default(),

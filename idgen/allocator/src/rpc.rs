@@ -4,7 +4,7 @@
 mod caller;
 mod refusal;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -73,6 +73,12 @@ pub(crate) struct Hello {
     pub(crate) write_time: Duration,
     /// The node's leader, if that leader doesn't answer the node's calls.
     pub(crate) cannot_call: Option<NodeId>,
+    /// Whether the node keeps receiving its leader's heartbeats, while its own calls to the leader fail.
+    #[serde(default)]
+    pub(crate) is_one_way: bool,
+    /// The other members that answer the node, and could vote for it. Not sent by older versions.
+    #[serde(default)]
+    pub(crate) healthy_peers: BTreeSet<NodeId>,
     #[serde(default)]
     pub(crate) standing: Standing,
     /// The node's last applied entry.

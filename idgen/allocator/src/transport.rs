@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -55,7 +55,7 @@ pub struct TcpDialer;
 #[async_trait]
 impl Dial for TcpDialer {
     async fn dial(&self, address: &str) -> io::Result<Connection> {
-        let stream = TcpStream::connect(&*names::resolve_address(address).await?).await?;
+        let stream = names::connect(address).await?;
         stream.set_nodelay(true)?;
         Ok(Box::new(stream))
     }

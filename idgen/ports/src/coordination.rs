@@ -289,6 +289,9 @@ pub struct Condition {
     pub recovering: BTreeSet<u64>,
     /// The members that run, but store no new log entries. Only the leader knows this.
     pub stuck: BTreeSet<u64>,
+    /// The members that receive the leader's entries, but whose own calls to the leader fail.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub cannot_call_leader: BTreeSet<u64>,
     /// The namespaces that grant no IDs until an operator says at which ID they can safely continue.
     pub paused: BTreeSet<NamespaceName>,
     /// For each running member, the free space on the disk with its data.

@@ -13,6 +13,12 @@ pub const DISK_HANGS: &str = "DISK_HANGS";
 pub const DISK_IS_SLOW: &str = "DISK_IS_SLOW";
 /// While this file exists, a DNS lookup takes 3 s.
 pub const NAMES_ARE_SLOW: &str = "NAMES_ARE_SLOW";
+/// While this file exists, a DNS lookup fails at once.
+pub const NAMES_FAIL: &str = "NAMES_FAIL";
+/// While a file such as `CALLS_FAIL-7101` exists, calls to an allocator on that port fail.
+pub const CALLS_FAIL: &str = "CALLS_FAIL";
+/// If this file exists when the process starts, asking for a disk's free space never returns.
+pub const STATFS_HANGS: &str = "STATFS_HANGS";
 
 /// Compiles the fault-injection library, and returns the environment variables that preload it. Files in `dir` then
 /// switch the faults on.
@@ -21,6 +27,7 @@ pub async fn environment(dir: &Path) -> Vec<(String, String)> {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/faults.c");
     let compiled = Command::new("cc").args(["-shared", "-fPIC", "-o", &file("faults.so"), source]).status().await;
     assert!(compiled.expect("a C compiler is installed: `make tools`").success());
-    let faults = [CLOCK_JUMPS, DISK_HANGS, DISK_IS_SLOW, NAMES_ARE_SLOW].map(|fault| (fault.to_owned(), file(fault)));
+    let faults = [CLOCK_JUMPS, DISK_HANGS, DISK_IS_SLOW, NAMES_ARE_SLOW, NAMES_FAIL, CALLS_FAIL, STATFS_HANGS]
+        .map(|fault| (fault.to_owned(), file(fault)));
     faults.into_iter().chain([("LD_PRELOAD".to_owned(), file("faults.so"))]).collect()
 }

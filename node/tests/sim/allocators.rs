@@ -35,6 +35,8 @@ pub(crate) struct AllocatorHost {
     pub(crate) clock: Arc<SimClock>,
     /// Once this is cancelled, the member accepts no calls, as behind a firewall. Its own calls still work.
     pub(crate) port_closed: CancellationToken,
+    /// Once this is cancelled, the member's own calls fail. It still accepts calls.
+    pub(crate) calls_blocked: CancellationToken,
     plan: Arc<Plan>,
     history: History,
     seat: Mutex<Seat>,
@@ -66,6 +68,7 @@ impl AllocatorHost {
             name,
             clock,
             port_closed: CancellationToken::new(),
+            calls_blocked: CancellationToken::new(),
             plan: Arc::clone(plan),
             history: history.clone(),
             seat,
@@ -120,10 +123,16 @@ impl AllocatorHost {
             incoming.close().await;
             pending::<()>().await;
         };
+        let calling = async {
+            self.calls_blocked.cancelled().await;
+            connections.close().await;
+            pending::<()>().await;
+        };
         let failure = tokio::select! {
             biased;
             () = stop.cancelled() => None,
             () = serving => None,
+            () = calling => None,
             ended = task.run() => ended.err(),
             never = self.record_start(&member) => match never {},
         };

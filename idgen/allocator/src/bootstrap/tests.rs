@@ -30,6 +30,8 @@ fn empty(node_id: NodeId) -> Hello {
         bootstrapping,
         write_time: std::time::Duration::ZERO,
         cannot_call: None,
+        is_one_way: false,
+        healthy_peers: [].into(),
         free_bytes: None,
         has_pools: true,
         entry_version: None,

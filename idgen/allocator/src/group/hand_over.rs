@@ -37,10 +37,21 @@ impl Group {
     async fn better_leader(&self) -> Option<NodeId> {
         self.leader().filter(|leader| *leader == self.identity.node_id)?;
         let waiting = Some(self.disk.waiting()).filter(|waiting| *waiting > STALLED_AFTER)?;
-        self.survey.ask().await;
+        let answers = self.survey.ask().await;
         // A member without lag has written the entries for which this disk is still waiting.
         let faster = self.others(|hello| self.lag(hello.node_id) == 0 && hello.write_time * 2 < waiting);
-        self.future_voters().intersection(&faster).next().copied().filter(|_| self.can_elect(&faster))
+        let can_win = |candidate: &NodeId| {
+            let Some(Some(hello)) = answers.get(candidate) else { return false };
+            // For the members that this leader can't reach, it takes the candidate's word.
+            let unreached = hello.healthy_peers.iter().filter(|peer| matches!(answers.get(peer), Some(None)));
+            self.can_elect(&unreached.chain(&faster).copied().collect())
+        };
+        self.future_voters().intersection(&faster).copied().find(can_win)
+    }
+
+    /// The other members that answer this one, and whose data and disks let them vote.
+    pub(crate) fn healthy_peers(&self) -> BTreeSet<NodeId> {
+        self.others(|hello| hello.write_time <= STALLED_AFTER)
     }
 
     /// Refuses the heartbeats of a leader that a majority can't connect to, so that they elect another one.

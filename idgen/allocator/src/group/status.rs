@@ -58,9 +58,11 @@ impl Group {
         (self.working_leader(), self.position().filter(|_| has_caught_up))
     }
 
-    /// The current leader. `None` if this member leads but its commits are stuck.
+    /// The current leader. `None` if this member leads but its commits are stuck, or if it can't call the leader.
     pub(crate) fn working_leader(&self) -> Option<NodeId> {
-        self.leader().filter(|leader| *leader != self.identity.node_id || !self.proposer.is_stuck())
+        let leader = self.leader()?;
+        let is_useless = if leader == self.identity.node_id { self.proposer.is_stuck() } else { self.is_one_way() };
+        (!is_useless).then_some(leader)
     }
 
     /// Sets the function that finds the current day, month or year. A paused namespace whose IDs begin with the date
@@ -196,6 +198,7 @@ impl Availability for Group {
             None if self.disk.waiting() > self.proposer.submit_timeout => {
                 Err("the allocator's disk doesn't answer".to_owned())
             }
+            None if self.is_one_way() => Err("the allocator can't connect to its leader".to_owned()),
             None => self.working_leader().map(drop).ok_or_else(|| "the allocator has no leader: no new IDs".to_owned()),
         }
     }

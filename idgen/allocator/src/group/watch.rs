@@ -20,6 +20,15 @@ const STUCK_AFTER: Duration = Duration::from_secs(2);
 /// After this many unanswered polls in a row, this member reports the leader as unreachable.
 const MAX_MISSED_ANSWERS: u32 = 3;
 
+/// The polls in a row that this member's leader hasn't answered.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct MissedAnswers {
+    leader: Option<NodeId>,
+    count: u32,
+    /// How many of the last ones failed although the leader's heartbeats arrived.
+    despite_heartbeats: u32,
+}
+
 impl Group {
     /// Watches the members. Returns only if this member must stop, with the reason.
     pub(crate) async fn watch_members(&self) -> String {
@@ -42,9 +51,14 @@ impl Group {
     fn note_missed_answer(&self, answers: &Answers) {
         let leader = self.other_leader().map(|(leader, _)| leader);
         let silent = leader.filter(|leader| matches!(answers.get(leader), Some(None)));
-        let (leader, missed) = &mut *self.missed_answers.lock();
-        *missed = if std::mem::replace(leader, silent) == silent { missed.saturating_add(1) } else { 1 };
-        if let Some(leader) = silent.filter(|_| *missed == MAX_MISSED_ANSWERS) {
+        let is_heard = silent.is_some() && self.leader() == silent;
+        let mut missed = self.missed_answers.lock();
+        if missed.leader != silent {
+            *missed = MissedAnswers { leader: silent, ..MissedAnswers::default() };
+        }
+        missed.count = missed.count.saturating_add(1);
+        missed.despite_heartbeats = if is_heard { missed.despite_heartbeats.saturating_add(1) } else { 0 };
+        if let Some(leader) = silent.filter(|_| missed.count == MAX_MISSED_ANSWERS) {
             tracing::warn!(leader, "the leader doesn't answer this member's calls");
         }
     }
@@ -84,8 +98,14 @@ impl Group {
 
     /// The last known leader, if it doesn't answer this member's calls. Its heartbeats may still arrive.
     pub(crate) fn cannot_call(&self) -> Option<NodeId> {
-        let (leader, missed) = *self.missed_answers.lock();
-        leader.filter(|_| missed >= MAX_MISSED_ANSWERS)
+        let MissedAnswers { leader, count, .. } = *self.missed_answers.lock();
+        leader.filter(|_| count >= MAX_MISSED_ANSWERS)
+    }
+
+    /// Whether this member follows a leader that it can't call. It stores entries, but can pass on no command.
+    pub(crate) fn is_one_way(&self) -> bool {
+        let MissedAnswers { leader, despite_heartbeats, .. } = *self.missed_answers.lock();
+        despite_heartbeats >= MAX_MISSED_ANSWERS && self.leader() == leader
     }
 
     /// The members' clocks, disks and logs, as this member knows them. It leaves out namespaces and patterns.
@@ -97,6 +117,8 @@ impl Group {
         let time_ahead_ms = agreed.map_or(0, |time| group_ms.saturating_sub(time.unix_ms));
         let mut condition = Condition::default();
         condition.time_ahead_ms = time_ahead_ms;
+        let one_way = self.survey.current().into_iter().filter(|hello| hello.is_one_way).map(|hello| hello.node_id);
+        condition.cannot_call_leader = one_way.chain(self.is_one_way().then_some(own)).collect();
         for member in self.survey.current().into_iter().map(|hello| hello.node_id).chain([own]) {
             let offset_ms = self.survey.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
             condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 
 use super::super::types::Entry;
 use super::disk::Disk;
+use super::free_space::FreeSpace;
 use super::health::Health;
 use super::job::{Job, Op};
 use super::view::View;
@@ -22,6 +23,7 @@ pub(super) struct Shared {
     pub(super) health: Health,
     /// The data directory; `None` if the data is stored elsewhere.
     pub(super) dir: Option<PathBuf>,
+    pub(super) free_space: Option<FreeSpace>,
     /// Held while the marker file that detects restored backups is changed.
     pub(super) marking: Arc<tokio::sync::Mutex<()>>,
     pub(super) is_copy: bool,
@@ -68,12 +70,14 @@ impl Shared {
     }
 
     /// The entries in `start..end`, from memory as far as possible.
-    pub(super) fn read(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+    pub(super) async fn read(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let (stored, cached) = self.view().read(start..end);
         if stored.is_empty() {
             return Ok(cached);
         }
-        let mut entries = self.disk()?.entries(stored.start, stored.end)?;
+        // A disk that hangs must not block a thread that answers requests.
+        let disk = self.disk()?;
+        let mut entries = tokio::task::spawn_blocking(move || disk.entries(stored.start, stored.end)).await??;
         entries.extend(cached);
         match entries.array_windows().find(|[a, b]| a.log_id.index + 1 != b.log_id.index) {
             None => Ok(entries),

@@ -1,8 +1,11 @@
-//! Looks up host names, so that a slow name server doesn't stop new connections.
+//! Looks up host names, so that a slow or failing name server doesn't stop new connections.
 //!
 //! If one of two name servers doesn't answer, each lookup takes seconds, which is longer than any attempt to connect.
 //! So a lookup continues when its caller gives up, and while one is slow, callers get the addresses of the previous
 //! one.
+//!
+//! If a lookup fails, only connections to allocators use the previous addresses. An allocator refuses calls that are
+//! meant for another one, whereas a Postgres or Redis whose name was retired may still accept writes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,8 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::net::TcpStream;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// After this time, a lookup counts as slow.
 const SLOW_AFTER: Duration = Duration::from_millis(50);
@@ -31,6 +35,8 @@ struct Host {
     running: Option<Lookup>,
     /// When the last slow lookup began and ended.
     last_slow: Option<(Instant, Instant)>,
+    /// How long the last connection to an allocator on this host took to open.
+    connect_time: Option<Duration>,
 }
 
 #[derive(Clone)]
@@ -52,14 +58,18 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         let outcome = outcome.wait_for(Option::is_some).await.map_err(io::Error::other)?.clone();
         outcome.expect("it was waited for").map_err(|error| io::Error::new(error.kind(), error))
     };
-    let mut addresses = match known {
+    let addresses = match known {
         Some(known) => timeout_at(began + SLOW_AFTER, fresh).await.unwrap_or(Ok(known))?,
         None => fresh.await?,
     };
+    Ok(with_port(addresses, port))
+}
+
+fn with_port(mut addresses: Vec<SocketAddr>, port: u16) -> Vec<SocketAddr> {
     for address in &mut addresses {
         address.set_port(port);
     }
-    Ok(addresses)
+    addresses
 }
 
 /// Like [`resolve`], for an address of the form `host:port`.
@@ -67,9 +77,36 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
 /// # Errors
 /// Those of the resolver, or if there is no port.
 pub async fn resolve_address(address: &str) -> io::Result<Vec<SocketAddr>> {
+    let (host, port) = host_and_port(address)?;
+    resolve(host, port).await
+}
+
+/// Connects to the allocator at `host:port`. If the lookup fails, tries the addresses of the last one that succeeded.
+pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
+    let (host, port) = host_and_port(address)?;
+    let addresses = match resolve(host, port).await {
+        Ok(addresses) => addresses,
+        Err(error) => return connect_as_before(host, port).await.ok_or(error),
+    };
+    let began = Instant::now();
+    let stream = TcpStream::connect(&*addresses).await?;
+    if let Some(host) = HOSTS.lock().get_mut(host) {
+        host.connect_time = Some(began.elapsed());
+    }
+    Ok(stream)
+}
+
+async fn connect_as_before(host: &str, port: u16) -> Option<TcpStream> {
+    let (known, usual) = HOSTS.lock().get(host).map(|host| (host.addresses.clone(), host.connect_time))?;
+    // A container that stops loses its name, and its address goes silent. Waiting there would delay the failover.
+    let patience = usual.map_or(Duration::MAX, |usual| SLOW_AFTER + 3 * usual);
+    timeout(patience, TcpStream::connect(&*with_port(known?, port))).await.ok()?.ok()
+}
+
+fn host_and_port(address: &str) -> io::Result<(&str, u16)> {
     let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let (host, port) = parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no port"))?;
-    resolve(host.trim_matches(['[', ']']), port).await
+    Ok((host.trim_matches(['[', ']']), port))
 }
 
 /// How long lookups of this host take, if they have been slow lately. For libraries that look up names by themselves.
@@ -108,4 +145,39 @@ fn look_up(name: &str, began: Instant) -> Outcome {
         }
     }
     outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// A server on 127.0.0.1, whose `host` had the address `known` at its last lookup.
+    async fn server(host: &str, known: &str) -> (TcpListener, String) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        HOSTS.lock().entry(host.to_owned()).or_default().addresses = Some(vec![known.parse().unwrap()]);
+        let address = format!("{host}:{}", listener.local_addr().unwrap().port());
+        (listener, address)
+    }
+
+    #[tokio::test]
+    async fn after_a_failed_lookup_only_allocators_are_called_at_their_last_address() {
+        // The lookup of this name fails without a name server.
+        let (_listener, address) = server("retired\0", "127.0.0.1:0").await;
+        // On a busy machine, a lookup can be slow.
+        let fails = async {
+            while resolve_address(&address).await.is_ok() {
+                tokio::task::yield_now().await
+            }
+        };
+        timeout(Duration::from_secs(10), fails).await.unwrap();
+        connect(&address).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn an_allocator_that_has_moved_is_found() {
+        let (_listener, address) = server("localhost", "127.0.0.2:0").await;
+        timeout(Duration::from_secs(10), async { while connect(&address).await.is_err() {} }).await.unwrap();
+    }
 }

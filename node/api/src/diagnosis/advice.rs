@@ -152,14 +152,27 @@ impl Advice {
                 format!("{} behind", allocators(names)),
                 "Check the disk and the connection. An allocator that is behind can’t stand in for another one.",
             ),
-            Finding::PatternPaused(prefix) => Self::new(
+            Finding::AllocatorsOneWay(names) => Self::new(
+                "allocator-one-way",
+                "stintquorumatrisk",
+                format!("{} unable to connect to the leader", allocators(names)),
+                "Check the firewall and the name servers there. A node that reaches no other allocator gets no new IDs.",
+            ),
+            Finding::PatternPaused { prefix, compact } => Self::new(
                 "pattern-paused",
                 "stintnamespacepaused",
                 format!("the pattern {prefix}* is paused after a restore, so its new namespaces get no IDs"),
-                format!(
-                    "Find the highest ID in use in all its namespaces. Then name a higher one with \
-                     `stint patterns set '{prefix}*' --resume --floor ID`."
-                ),
+                if *compact {
+                    format!(
+                        "Write each tenant and its highest ID to a file. Then run \
+                         `stint patterns set '{prefix}*' --resume --highest-ids FILE --complete`, first with `--dry-run`."
+                    )
+                } else {
+                    format!(
+                        "Find the highest ID in use in all its namespaces. Then name a higher one with \
+                         `stint patterns set '{prefix}*' --resume --floor ID`."
+                    )
+                },
             ),
             Finding::Paused { first, more } => {
                 let which = namespaces(first, *more);

@@ -75,8 +75,10 @@ pub enum Finding {
     },
     /// Some allocators are far behind the leader.
     AllocatorsBehind(Vec<String>),
+    /// Some allocators receive the leader's entries, but can't connect to the leader.
+    AllocatorsOneWay(Vec<String>),
     /// After a restore, new namespaces with this prefix grant no IDs until an operator sets the ID at which they begin.
-    PatternPaused(NamespaceName),
+    PatternPaused { prefix: NamespaceName, compact: bool },
     /// After a restore, these namespaces grant no IDs until an operator sets the ID at which each continues.
     Paused {
         /// The first paused namespace, by name.
@@ -139,7 +141,7 @@ impl Finding {
                 | Self::NoNewIds { .. }
                 | Self::OwnAllocatorStopped(_)
                 | Self::NoWorkerId(_)
-                | Self::PatternPaused(_)
+                | Self::PatternPaused { .. }
                 | Self::Paused { .. }
                 | Self::TimeAhead(_)
                 | Self::RequestsFail(_)
@@ -175,7 +177,10 @@ impl Overview {
         }
         findings.extend(self.refusals.iter().cloned().map(Finding::CannotStart));
         findings.extend(self.blocked_uses());
-        findings.extend(self.paused_patterns().cloned().map(Finding::PatternPaused));
+        findings.extend(self.paused_patterns().map(|prefix| Finding::PatternPaused {
+            prefix: prefix.clone(),
+            compact: self.condition.compact_patterns.contains(prefix),
+        }));
         let paused = &self.condition.paused;
         findings.extend(paused.first().map(|first| Finding::Paused { first: first.clone(), more: paused.len() - 1 }));
         findings.extend(self.time_ahead().map(Finding::TimeAhead));
@@ -294,6 +299,12 @@ impl Overview {
         }
         if !behind.is_empty() {
             findings.push(Finding::AllocatorsBehind(behind));
+        }
+        let all = self.allocators.iter().flat_map(|status| &status.members);
+        let one_way = all.filter(|member| self.condition.cannot_call_leader.contains(&member.node_id));
+        let one_way: Vec<_> = one_way.map(|member| member.address.clone()).collect();
+        if !one_way.is_empty() {
+            findings.push(Finding::AllocatorsOneWay(one_way));
         }
         findings
     }

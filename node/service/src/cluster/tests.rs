@@ -215,7 +215,7 @@ fn a_pattern_that_is_paused_or_full_is_found_unless_it_is_closed() {
     assert!(overview.findings().is_empty(), "{overview:?}");
 
     overview.condition.patterns[0].paused = true;
-    assert_eq!(overview.findings(), [Finding::PatternPaused(prefix.clone())]);
+    assert_eq!(overview.findings(), [Finding::PatternPaused { prefix: prefix.clone(), compact: false }]);
     assert!(overview.findings()[0].is_urgent());
     assert_eq!(overview.uses()[2], (Use::Ids, Works::Partly("new namespaces of paused patterns fail")));
 

@@ -5,20 +5,44 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::faults::{self, DISK_HANGS, DISK_IS_SLOW, NAMES_ARE_SLOW};
+use crate::support::faults::{self, CALLS_FAIL, DISK_HANGS, DISK_IS_SLOW, NAMES_ARE_SLOW, NAMES_FAIL, STATFS_HANGS};
 use crate::support::fleet::{Fleet, FleetOptions, create, ready};
-use crate::support::{Cluster, Program, TcpProxy, create_orders, draw, eventually, in_parallel, run};
+use crate::support::{
+    Cluster, Program, TcpProxy, create_orders, draw, eventually, free_address, in_parallel, last_line, run,
+};
 
 /// Three members, each with its own faults.
 async fn start() -> Cluster {
+    start_on("127.0.0.1").await
+}
+
+/// The same, with members that call each other by this name.
+async fn start_on(host: &str) -> Cluster {
     let mut cluster = Cluster::of(3);
+    let peers = cluster.peers().replace("127.0.0.1", host);
     for member in 1..=3 {
-        let dir = cluster.dir.path().join(format!("faults-{member}"));
-        fs::create_dir(&dir).unwrap();
-        cluster.start_with(member, &faults::environment(&dir).await).await;
+        let usual = cluster.environment.clone();
+        cluster.environment.extend(faults_of(&cluster, member).await);
+        cluster.start(member, &["--bootstrap", "--peers", &peers]).await;
+        cluster.environment = usual;
     }
     cluster.wait_for_leader().await;
     cluster
+}
+
+/// The environment of a process whose faults [`set_fault`] switches.
+async fn faults_of(cluster: &Cluster, process: u64) -> Vec<(String, String)> {
+    let dir = cluster.dir.path().join(format!("faults-{process}"));
+    fs::create_dir(&dir).unwrap();
+    faults::environment(&dir).await
+}
+
+/// Lets all calls from some processes to some members fail, or work again.
+fn set_cut(cluster: &Cluster, from: &[u64], to: &[u64], is_on: bool) {
+    for member in to {
+        let port = cluster.addresses[member].rsplit(':').next().unwrap();
+        set_fault(cluster, from, &format!("{CALLS_FAIL}-{port}"), is_on);
+    }
 }
 
 fn set_fault(cluster: &Cluster, members: &[u64], fault: &str, is_on: bool) {
@@ -97,9 +121,7 @@ async fn a_stall_of_all_disks_is_reported_and_ends_no_member() {
 async fn a_slow_commit_of_a_compact_namespace_is_not_sent_again() {
     // Only one allocator, because a change of leader could also leave a gap in the IDs.
     let mut cluster = Cluster::of(1);
-    let dir = cluster.dir.path().join("faults-1");
-    fs::create_dir(&dir).unwrap();
-    cluster.start_with(1, &faults::environment(&dir).await).await;
+    cluster.start_with(1, &faults_of(&cluster, 1).await).await;
     cluster.wait_for_leader().await;
     let node = cluster.serve(1, &[]).await;
     let (client, one) = (node.client(), json!({ "namespace": "orders" }));
@@ -155,4 +177,72 @@ async fn slow_lookups_of_names_keep_nobody_from_the_allocators_postgres_or_redis
     create(&node.client(), "https://example.com/").await;
     eventually("a subscription", || async { fleet.redis.ask(&["PUBSUB", "CHANNELS"]) == "stint:changes" }).await;
     assert!(without_members.log("serve-1").contains("check the name servers"));
+}
+
+#[tokio::test]
+async fn while_lookups_fail_the_members_find_each_other_after_a_network_pause() {
+    let cluster = start_on("localhost").await;
+    cluster.wait_for_verdict("healthy: ").await;
+    set_fault(&cluster, &[1, 2, 3], NAMES_FAIL, true);
+    set_cut(&cluster, &[1, 2, 3], &[1, 2, 3], true);
+    cluster.wait_for_verdict("there is no leader").await;
+    set_cut(&cluster, &[1, 2, 3], &[1, 2, 3], false);
+    cluster.wait_for_verdict("healthy: ").await;
+}
+
+#[tokio::test]
+async fn a_leader_with_a_hung_disk_and_a_cut_link_hands_over() {
+    let cluster = start().await;
+    let node = serve_ordered(&cluster).await;
+    let leader = cluster.wait_for_leader().await;
+    let ends = [leader, leader % 3 + 1];
+    set_cut(&cluster, &ends, &ends, true);
+    set_fault(&cluster, &[leader], DISK_HANGS, true);
+    let one = json!({ "namespace": "orders" });
+    eventually("an ordered ID", || async { node.client().post("/api/v1/ids", &one).await.status == 200 }).await;
+}
+
+#[tokio::test]
+async fn a_machine_that_cannot_call_out_is_not_ready_and_is_reported() {
+    const NODE: u64 = 9;
+    let cluster = start().await;
+    let faults = faults_of(&cluster, NODE).await;
+    let settings: Vec<_> = faults.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    let (node, other_node) = (cluster.serve(1, &settings).await, cluster.serve(2, &[]).await);
+    wait_for_readiness(&node, 200).await;
+    let leader = cluster.wait_for_leader().await;
+    let sick = leader % 3 + 1;
+    let others = [leader, sick % 3 + 1];
+    set_cut(&cluster, &[sick, NODE], &others, true);
+    wait_for_readiness(&node, 503).await;
+    cluster.wait_for_verdict(&format!("UNHEALTHY: node {sick} can't connect to the leader")).await;
+    let diagnosis = async || other_node.client().get("/api/v1/diagnosis").await;
+    eventually("a finding", || async { diagnosis().await.text().contains("allocator-one-way") }).await;
+    set_cut(&cluster, &[sick, NODE], &others, false);
+    wait_for_readiness(&node, 200).await;
+    cluster.wait_for_verdict("healthy: ").await;
+}
+
+#[tokio::test]
+async fn an_allocator_whose_statfs_hangs_grants_ids_and_stops() {
+    let mut cluster = Cluster::of(1);
+    let faults = faults_of(&cluster, 1).await;
+    set_fault(&cluster, &[1], STATFS_HANGS, true);
+    cluster.start_with(1, &faults).await;
+    cluster.wait_for_verdict("healthy").await;
+    assert_eq!(draw(&serve_ordered(&cluster).await.client(), 1).await, [1]);
+    assert_eq!(cluster.take(1).terminate().await, Some(0));
+}
+
+#[tokio::test]
+async fn adding_a_member_at_a_new_address_says_what_to_do() {
+    let mut cluster = Cluster::start_three().await;
+    let moved = cluster.wait_for_leader().await % 3 + 1;
+    let alias = cluster.addresses[&moved].replace("127.0.0.1", "localhost");
+    assert!(cluster.command(&["add", &format!("{moved}={alias}")]).await.status.success());
+    cluster.take(moved).kill().await;
+    let address = free_address();
+    cluster.start(moved, &["--listen", &address]).await;
+    let said = last_line(&cluster.command(&["add", &format!("{moved}={address}")]).await, 1);
+    assert!(said.contains(&format!("`stint cluster remove {moved}`")), "{said}");
 }

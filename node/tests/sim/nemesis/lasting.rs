@@ -17,17 +17,29 @@ enum Fault {
     SlowDisk,
     HungDisk,
     OneWayCuts,
+    /// The link to one healthy member is cut in both directions.
+    CutLink,
     ClosedPort,
+    NoCallsOut,
     WrongClock,
     Flapping,
 }
 
-const OF_A_SICK_MEMBER: [Fault; 6] =
-    [Fault::SlowDisk, Fault::HungDisk, Fault::OneWayCuts, Fault::ClosedPort, Fault::WrongClock, Fault::Flapping];
+const OF_A_SICK_MEMBER: [Fault; 8] = [
+    Fault::SlowDisk,
+    Fault::HungDisk,
+    Fault::OneWayCuts,
+    Fault::CutLink,
+    Fault::ClosedPort,
+    Fault::NoCallsOut,
+    Fault::WrongClock,
+    Fault::Flapping,
+];
 
 /// The faults of one run.
 pub(crate) struct LastingFaults {
     random: Random,
+    healthy: Vec<String>,
     /// The hosts that keep crashing and starting, and when they do so next.
     flapping: Vec<(String, Duration)>,
 }
@@ -40,9 +52,11 @@ impl LastingFaults {
         let leads = |host: &AllocatorHost| host.observe(false).is_some_and(|member| member.leads);
         members.sort_by_cached_key(|host| (leads(host) != hits_leader, random.next()));
         let choice: &[Fault] = if sickness == Sickness::Minority { &OF_A_SICK_MEMBER } else { &[Fault::Dead] };
-        let mut faults = Self { random, flapping: Vec::new() };
-        for host in &members[..members.len() / 2] {
-            for _ in 0..faults.random.between(1..=2) {
+        let (sick, healthy) = members.split_at(members.len() / 2);
+        let healthy = healthy.iter().map(|host| host.name.clone()).collect();
+        let mut faults = Self { random, healthy, flapping: Vec::new() };
+        for host in sick {
+            for _ in 0..faults.random.between(1..=4) {
                 let fault = *faults.random.pick(choice);
                 note(world, format!("from now on, {}: {fault:?}", host.name));
                 faults.inject(world, sim, host, fault);
@@ -66,6 +80,8 @@ impl LastingFaults {
                     }
                 }
             }
+            Fault::CutLink => sim.partition(name, self.random.pick(&self.healthy).as_str()),
+            Fault::NoCallsOut => host.calls_blocked.cancel(),
             Fault::ClosedPort => host.port_closed.cancel(),
             Fault::WrongClock => host.clock.step_to(self.random.around_zero(8 * 3_600_000)),
             Fault::Flapping => self.flapping.push((name.to_owned(), sim.elapsed())),

@@ -74,6 +74,8 @@ pub(crate) struct MemberResponse {
     recovering: bool,
     /// Whether the member responds, but accepts no new log entries.
     stuck: bool,
+    /// Whether the member receives log entries, but can't connect to the leader to pass on requests.
+    cannot_call_leader: bool,
 }
 
 /// The result of a reset of the time.
@@ -120,7 +122,19 @@ impl MemberResponse {
         let role = if is_voter { Role::Voter } else { Role::Learner };
         let clock_offset_ms = condition.clock_offsets_ms.get(&node_id).copied();
         let (recovering, stuck) = (condition.recovering.contains(&node_id), condition.stuck.contains(&node_id));
-        Self { node_id, address, incarnation, role, matched_index, lag, clock_offset_ms, recovering, stuck }
+        let cannot_call_leader = condition.cannot_call_leader.contains(&node_id);
+        Self {
+            node_id,
+            address,
+            incarnation,
+            role,
+            matched_index,
+            lag,
+            clock_offset_ms,
+            recovering,
+            stuck,
+            cannot_call_leader,
+        }
     }
 }
 

@@ -110,6 +110,9 @@ fn verdict(cluster: &Cluster) -> String {
         let recovering = cluster.members.iter().filter(|member| member.recovering);
         problems.extend(recovering.map(|member| format!("node {} {}", member.node_id, condition(member))));
     }
+    problems.extend(cluster.members.iter().filter(|member| member.cannot_call_leader).map(|member| {
+        format!("node {} can't connect to the leader (check its firewall and name servers)", member.node_id)
+    }));
     problems.extend(wrong_clocks(cluster));
     if voters > 0 && voters.is_multiple_of(2) {
         problems

@@ -38,6 +38,8 @@ pub(super) struct Member {
     pub(super) recovering: bool,
     #[serde(default)]
     pub(super) stuck: bool,
+    #[serde(default)]
+    pub(super) cannot_call_leader: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
@@ -97,7 +99,19 @@ impl Member {
         let lag = last_log_index.zip(matched_index).map(|(last, matched)| last.saturating_sub(matched));
         let clock_offset_ms = condition.clock_offsets_ms.get(&node_id).copied();
         let (recovering, stuck) = (condition.recovering.contains(&node_id), condition.stuck.contains(&node_id));
-        Self { node_id, address, incarnation, role, matched_index, lag, clock_offset_ms, recovering, stuck }
+        let cannot_call_leader = condition.cannot_call_leader.contains(&node_id);
+        Self {
+            node_id,
+            address,
+            incarnation,
+            role,
+            matched_index,
+            lag,
+            clock_offset_ms,
+            recovering,
+            stuck,
+            cannot_call_leader,
+        }
     }
 }
 
