@@ -14,11 +14,11 @@ async fn stuck_node(cluster: &Cluster) -> (Program, Receiver) {
     let node = cluster.serve(1, &[("STINT_HTTP__REQUEST_TIMEOUT", "3s")]).await;
     create_orders(&node.client()).await;
     set_level(&node, "trace").await;
-    eventually("dropped lines", || async {
+    let dropping = eventually("dropped lines", || async {
         in_parallel(8, 0..40, |_| async { node.client().get("/api/v1/namespaces/orders").await }).await;
         node.admin_client().sample::<u64>("stint_dropped_total{what=\"log-lines\"}").await > Some(0)
-    })
-    .await;
+    });
+    tokio::time::timeout(DEADLINE, dropping).await.expect("the node answers");
     set_level(&node, "info").await;
     (node, log)
 }

@@ -140,7 +140,6 @@ impl Site {
     }
 
     /// Checks that an answer begins no session, and that the person and the operator learn why.
-    #[track_caller]
     pub(crate) async fn refused(&self, answer: &Response, status: u16, title: &str, reason: &str) {
         assert_eq!((answer.status.as_u16(), answer.header("set-cookie")), (status, ""), "{reason}: {answer:?}");
         assert!(answer.text().contains(&format!("<h1>{title}</h1>")), "{reason}: {}", answer.text());
