@@ -275,7 +275,7 @@ async fn dev(loaded: &Loaded, args: &DevArgs, manual: Manual) -> anyhow::Result<
     let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Dev, "dev")? };
     let traces = runtime.traces.clone();
     let node = start_dev(&loaded.config, args.repair_ids, runtime).await?;
-    print_output(&banner(&node, loaded.config.anonymous_create(Role::Dev)))?;
+    print_banner(banner(&node, loaded.config.anonymous_create(Role::Dev)))?;
     let failed = signal_or_failure(&mut signals, node.failed()).await;
     Ok(wait_until_stopped(failed, stop_with_traces(node.stop(), &traces), &mut signals).await)
 }
@@ -285,7 +285,7 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
     let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Serve, "serve")? };
     let traces = runtime.traces.clone();
     let node = start_serve(&loaded.config, args, runtime).await?;
-    print_output(&format!(
+    print_banner(format!(
         "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {}/docs\n  Metrics   http://{}/metrics\n",
         env!("CARGO_PKG_VERSION"),
         if loaded.config.ids.only { "IDs" } else { "links and IDs" },
@@ -410,6 +410,16 @@ fn banner(node: &DevNode, anonymous_create: bool) -> String {
 /// Quotes a text as a single word for a POSIX shell.
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// Prints a server's greeting on another thread, so that signals still work while nobody reads standard output.
+fn print_banner(text: String) -> anyhow::Result<()> {
+    let print = move || {
+        if let Err(error) = print_output(&text) {
+            tracing::warn!("{error:#}");
+        }
+    };
+    std::thread::Builder::new().name("banner".to_owned()).spawn(print).map(drop).context("can't start a thread")
 }
 
 fn print_output(text: &str) -> anyhow::Result<ExitCode> {

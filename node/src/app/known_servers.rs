@@ -10,6 +10,7 @@ use stint_model::domain::database::Database;
 use stint_model::ports::coordination::Availability;
 use stint_redis::server::RedisServer;
 use stint_service::cluster::{Contact, KnownServers, Overview, ReservedIds};
+use stint_telemetry::log;
 use stint_telemetry::metrics::{ClickMetrics, Registry};
 
 use super::own_worker::OwnWorker;
@@ -74,7 +75,13 @@ impl KnownServers for NodeComponents {
         Overview {
             node: Some(self.node.clone()),
             is_embedded: self.is_embedded,
-            warnings: self.redis.iter().flat_map(RedisServer::refusals).chain(countries).collect(),
+            warnings: self
+                .redis
+                .iter()
+                .flat_map(RedisServer::refusals)
+                .chain(countries)
+                .chain(log::warning())
+                .collect(),
             database: self.storage.as_ref().map(|storage| storage.database()),
             redis: self.redis.as_ref().map(|server| server.failure().map_or(Ok(()), Err)),
             awaits_link_keys: self.storage.as_ref().is_some_and(|storage| storage.awaits_link_keys()),

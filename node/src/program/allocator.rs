@@ -8,7 +8,7 @@ use stint_config::{Config, Loaded, Role, WebUrl};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Manual, node_runtime, print_output, runtime_with_traces, signal_or_failure, stop_with_traces, take_signals,
+    Manual, node_runtime, print_banner, runtime_with_traces, signal_or_failure, stop_with_traces, take_signals,
     wait_until_stopped, warn,
 };
 use crate::app::{AllocatorNode, Runtime, start_allocator};
@@ -25,7 +25,7 @@ pub(super) async fn run(loaded: &Loaded, args: &AllocatorArgs, manual: Manual) -
     };
     let stdin_closed = if args.stop_with_stdin { watch_stdin()? } else { CancellationToken::new() };
     let node = start_allocator(config, args.may_found(config), &runtime)?;
-    print_output(&banner(&node, config))?;
+    print_banner(banner(&node, config))?;
     let failed = tokio::select! {
         failed = signal_or_failure(&mut signals, node.failed()) => failed,
         () = stdin_closed.cancelled() => false,

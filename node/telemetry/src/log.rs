@@ -19,6 +19,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt, reload};
 
 use stint_config::{LogConfig, LogFilter, LogFormat};
+use stint_model::domain::warning::Warning;
 
 use self::queue::{Queue, QueueWriter};
 
@@ -84,6 +85,16 @@ pub async fn written() {
     if let Some(queue) = STDERR.get() {
         queue.written().await;
     }
+}
+
+/// A warning for the doctor while the reader is stuck. On a quiet node, it takes long until a line is dropped.
+pub fn warning() -> Option<Warning> {
+    (STDERR.get()?.waiting() > FLUSH_TIMEOUT).then(|| {
+        Warning::new(
+            "nobody reads this node’s log, so administrative changes time out",
+            "repair the program that reads its standard error",
+        )
+    })
 }
 
 /// Blocks until the log is written, for at most two seconds.

@@ -66,7 +66,7 @@ impl Group {
         let unreachable = |error: CallError| refused(Chain(&error).to_string());
         let hello = self.peers.hello(&address).await.map_err(unreachable)?;
         self.check_newcomer(node_id, &address, &hello)?;
-        self.check_not_moved(node_id, &address).await?;
+        self.check_not_moved(node_id, &address)?;
         self.check_majority(&self.future_voters()).await?;
         self.admit_all().await?;
         self.admit(node_id, &hello.incarnation).await?;
@@ -108,14 +108,10 @@ impl Group {
     }
 
     /// Refuses a member that runs at a new address. The group would keep calling the old one.
-    async fn check_not_moved(&self, node_id: NodeId, address: &str) -> Result<(), MemberError> {
+    fn check_not_moved(&self, node_id: NodeId, address: &str) -> Result<(), MemberError> {
         let Some(known) = self.member(node_id).filter(|known| known.address != address) else { return Ok(()) };
-        // Both addresses may name the same machine.
-        if self.peers.hello(&known.address).await.is_ok_and(|hello| hello.incarnation == known.incarnation) {
-            return Ok(());
-        }
         Err(refused(format!(
-            "node {node_id} is a member already, and its address can't change: make it reachable at {} again, or run \
+            "node {node_id} is a member already, and its address can't change: keep it reachable at {}, or run \
              `stint cluster remove {node_id}` and add the machine with an empty data directory and a new number",
             known.address
         )))

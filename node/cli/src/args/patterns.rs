@@ -16,7 +16,7 @@ const SET_EXAMPLES: &str = "\
 Examples:
   stint patterns set 'tickets.*' --max-namespaces 0         no further namespaces
   stint patterns set 'tickets.*' --resume --floor 250001    after a restore, all tenants continue at this ID
-  psql -c 'SELECT tenant, max(id) FROM tickets GROUP BY tenant' > highest.txt
+  psql -X --csv -c 'SELECT tenant, max(id) FROM tickets GROUP BY tenant' > highest.txt
   stint patterns set 'tickets.*' --resume --highest-ids highest.txt --complete --dry-run
   stint patterns set 'tickets.*' --resume --highest-ids highest.txt --complete";
 

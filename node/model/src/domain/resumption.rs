@@ -51,7 +51,8 @@ pub enum Unlisted {
 pub struct Preview<'a> {
     /// The listed namespaces that don't exist yet.
     pub new: Vec<&'a NamespaceName>,
-    /// The paused compact tenants that had issued a higher ID than the listed one, before the backup.
+    /// The paused compact tenants that had issued a higher ID than the listed one, before the backup. A listed 0
+    /// says that the table has none.
     pub too_low: Vec<&'a NamespaceName>,
     /// The paused tenants that are in use, but not listed.
     pub missing: Vec<&'a NamespaceName>,
@@ -94,7 +95,11 @@ impl Tenants {
             }
             if !self.known.contains_key(name) {
                 preview.new.push(name);
-            } else if counter.paused && counter.compact && self.is_used(counter) && id + stride < counter.floor {
+            } else if counter.paused
+                && counter.compact
+                && self.is_used(counter)
+                && (1..counter.floor.saturating_sub(stride)).contains(&id)
+            {
                 preview.too_low.push(name);
             }
         }

@@ -176,6 +176,9 @@ impl Overview {
             findings.push(Finding::GrantedTwice);
         }
         findings.extend(self.refusals.iter().cloned().map(Finding::CannotStart));
+        // On the machine of such a member, this is why there are no new IDs.
+        let mut one_way = self.one_way_allocators();
+        findings.extend(one_way.take_if(|_| matches!(self.contact, Some(Contact::Lost(_)))));
         findings.extend(self.blocked_uses());
         findings.extend(self.paused_patterns().map(|prefix| Finding::PatternPaused {
             prefix: prefix.clone(),
@@ -192,6 +195,7 @@ impl Overview {
         let used_up: BTreeSet<_> = self.all_namespaces().filter(|it| it.left() == 0).map(|it| &it.name).collect();
         findings.extend(self.few_ids(&used_up));
         findings.extend(self.failed_allocators());
+        findings.extend(one_way);
         findings.extend(self.clocks_and_disks());
         findings.extend(self.database.iter().flat_map(weak_spots));
         findings.extend(self.redis.clone().and_then(Result::err).map(Finding::RedisDown));
@@ -284,6 +288,13 @@ impl Overview {
         self.link_keys_last().filter(|_| links.all(|reserved| reserved.from_allocators))
     }
 
+    fn one_way_allocators(&self) -> Option<Finding> {
+        let all = self.allocators.iter().flat_map(|status| &status.members);
+        let one_way = all.filter(|member| self.condition.cannot_call_leader.contains(&member.node_id));
+        let names: Vec<_> = one_way.map(|member| member.address.clone()).collect();
+        (!names.is_empty()).then_some(Finding::AllocatorsOneWay(names))
+    }
+
     fn failed_allocators(&self) -> Vec<Finding> {
         let members = self.members();
         let voters = || members.iter().filter(|member| member.is_voter);
@@ -299,12 +310,6 @@ impl Overview {
         }
         if !behind.is_empty() {
             findings.push(Finding::AllocatorsBehind(behind));
-        }
-        let all = self.allocators.iter().flat_map(|status| &status.members);
-        let one_way = all.filter(|member| self.condition.cannot_call_leader.contains(&member.node_id));
-        let one_way: Vec<_> = one_way.map(|member| member.address.clone()).collect();
-        if !one_way.is_empty() {
-            findings.push(Finding::AllocatorsOneWay(one_way));
         }
         findings
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use metrics::Counter;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tracing::Metadata;
 use tracing_subscriber::fmt::MakeWriter;
 
@@ -34,6 +35,7 @@ struct Backlog {
     lines: VecDeque<Vec<u8>>,
     /// The size of `lines`, and of the line that is being written.
     bytes: usize,
+    writing_since: Option<Instant>,
     /// How many lines were ever added.
     accepted: u64,
     /// How many lines were dropped since the log last said so.
@@ -71,6 +73,7 @@ impl Queue {
             self.written.send_modify(|written| *written += 1);
             let mut backlog = self.backlog.lock();
             backlog.bytes -= line.len();
+            backlog.writing_since = None;
             if backlog.bytes == 0 {
                 self.emptied.notify_all();
             }
@@ -94,9 +97,15 @@ impl Queue {
         self.emptied.wait_while_for(&mut self.backlog.lock(), |backlog| backlog.bytes > 0, within);
     }
 
+    /// How long the current line has been waiting for the reader.
+    pub(super) fn waiting(&self) -> Duration {
+        self.backlog.lock().writing_since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
     fn next_line(&self) -> Vec<u8> {
         let mut backlog = self.backlog.lock();
         self.added.wait_while(&mut backlog, |backlog| backlog.lines.is_empty());
+        backlog.writing_since = Some(Instant::now());
         backlog.lines.pop_front().expect("it was waited for")
     }
 

@@ -1,10 +1,16 @@
 //! A node whose standard error nobody reads.
 
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::unix::pipe::{OpenOptions, Receiver};
 
-use crate::support::{Cluster, DEADLINE, Program, create_orders, draw, eventually, in_parallel};
+use crate::support::{
+    Client, Cluster, DEADLINE, Program, command, create_orders, draw, eventually, free_address, in_parallel, shell,
+};
 
 /// A node with the namespace `orders`, after it has begun to drop log lines.
 async fn stuck_node(cluster: &Cluster) -> (Program, Receiver) {
@@ -36,6 +42,7 @@ async fn ids_are_issued_and_an_administrative_change_waits_for_its_audit_line() 
     assert_eq!(draw(&client, 2).await, [1, 2]);
     assert_eq!(client.post("/api/v1/namespaces", &invoices).await.status, 503);
     assert_eq!(client.get("/api/v1/namespaces/invoices").await.status, 404);
+    assert!(client.get("/api/v1/diagnosis").await.text().contains("reads this node’s log"));
 
     let mut lines = BufReader::new(log).lines();
     let mut read_to = async |text: &str| {
@@ -52,4 +59,19 @@ async fn the_node_still_stops() {
     let cluster = Cluster::of(1).start_all().await;
     let (node, _log) = stuck_node(&cluster).await;
     assert_eq!(node.terminate().await, Some(0));
+}
+
+#[tokio::test]
+async fn a_node_stops_although_nobody_reads_its_banner() {
+    let (_reader, mut output) = UnixStream::pair().unwrap();
+    output.set_nonblocking(true).unwrap();
+    while output.write(&[0; 4096]).is_ok() {}
+    output.set_nonblocking(false).unwrap();
+    let (dir, admin) = (tempfile::tempdir().unwrap(), free_address());
+    let mut dev = command(&["dev", "--listen", "127.0.0.1:0", "--admin-listen", &admin]);
+    let mut dev = dev.current_dir(dir.path()).stdout(OwnedFd::from(output)).spawn().unwrap();
+    let admin = Client::new(format!("http://{admin}"), None);
+    eventually("the node", || admin.try_get("/readyz")).await;
+    shell(&format!("kill {}", dev.id().unwrap()), dir.path(), &[]).await;
+    assert!(tokio::time::timeout(DEADLINE, dev.wait()).await.unwrap().unwrap().success());
 }

@@ -238,8 +238,6 @@ async fn an_allocator_whose_statfs_hangs_grants_ids_and_stops() {
 async fn adding_a_member_at_a_new_address_says_what_to_do() {
     let mut cluster = Cluster::start_three().await;
     let moved = cluster.wait_for_leader().await % 3 + 1;
-    let alias = cluster.addresses[&moved].replace("127.0.0.1", "localhost");
-    assert!(cluster.command(&["add", &format!("{moved}={alias}")]).await.status.success());
     cluster.take(moved).kill().await;
     let address = free_address();
     cluster.start(moved, &["--listen", &address]).await;

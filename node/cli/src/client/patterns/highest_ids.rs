@@ -52,23 +52,33 @@ fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<NamespaceName, u64
 /// The tenant and the ID of each line.
 fn rows(text: &str) -> anyhow::Result<Vec<(String, u64)>> {
     let (mut rows, mut has_begun, mut splits_at_spaces) = (Vec::new(), false, false);
+    let mut of_heading = None;
     for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
-        let line = line.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
-        if is_frame_of_psql(line) {
+        let line = line.trim_start_matches('\u{feff}').trim_end();
+        if is_frame_of_psql(line.trim()) {
             let (count, found) = (line.trim_matches(|c: char| !c.is_ascii_digit()).parse::<usize>(), rows.len());
             ensure!(count.is_err() || count == Ok(found), "line {number} says {line}, but the file has {found}");
             continue;
         }
         // The comma comes last, so that `acme|1,024` is refused, and not read as the tenant `acme|1`.
-        let separator = ['|', '\t', ';', ','].into_iter().find(|it| split(line, Some(*it)).nth(1).is_some());
+        let separator = of_heading
+            .into_iter()
+            .chain(['|', '\t', ';', ','])
+            .find(|it| split(line.trim(), Some(*it)).nth(1).is_some());
         let cells: Vec<_> = split(line, separator).map(unquoted).filter(|cell| !cell.is_empty()).collect();
         let Some(last) = cells.last().map(String::as_str) else { continue };
         let is_heading =
             cells.len() > 1 && !["NULL", "null", "\\N"].contains(&last) && !last.contains(|c: char| c.is_ascii_digit());
         if !std::mem::replace(&mut has_begun, true) && is_heading {
+            of_heading = separator;
             continue;
         }
         splits_at_spaces |= separator.is_none();
+        ensure!(
+            !has_stray_space(line, separator),
+            "line {number}, `{}`: remove the space at the start or end of the tenant, or keep it inside quotes",
+            shown(line)
+        );
         rows.push(row(cells).with_context(|| format!("line {number}, `{}`", shown(line)))?);
     }
     // Among lines like `beta 7`, the line `acme 1,024` doesn't mean the tenant `acme 1`.
@@ -85,6 +95,12 @@ fn split(line: &str, separator: Option<char>) -> impl Iterator<Item = &str> {
         is_quoted ^= c == '"';
         !is_quoted && separator.map_or(c.is_whitespace(), |separator| c == separator)
     })
+}
+
+/// Whether a space around the tenant may belong to its name. Tools that align columns also pad the ID.
+fn has_stray_space(line: &str, separator: Option<char>) -> bool {
+    let [tenant, id, ..] = split(line, separator).collect::<Vec<_>>()[..] else { return false };
+    tenant != tenant.trim() && !tenant.contains('"') && !id.starts_with(' ')
 }
 
 fn unquoted(cell: &str) -> String {
@@ -131,6 +147,7 @@ mod tests {
     fn tenants_get_the_namespaces_of_their_redis_keys() {
         assert_eq!(listed("a@b.com,3\nMüller,9\nMöller,4\nt@x,1"), "t.a.b.com=3 t.m..ller=9 t.t.x=1");
         assert_eq!(listed("\"Acme, \"\"A\"\"\",3\n Beta, Inc | 4"), "t.acme...a.=3 t.beta..inc=4");
+        assert_eq!(listed("tenant,max\nauth0|7,3\n\"a \",4"), "t.a.=4 t.auth0.7=3");
         assert_eq!(listed(":1:t:acme 3\nt:{7} 4"), "t.7=4 t.acme=3");
         assert_eq!(listed(&format!("{},1", "x".repeat(99))), format!("t.{}=1", "x".repeat(62)));
     }
@@ -144,6 +161,8 @@ mod tests {
             "acme,-1",
             "a|1,024",
             "a,b,1",
+            "a ,1",
+            " a|1",
             "M\u{fffd}ller,1",
             ",5",
             "b,NULL\na,1",
