@@ -43,6 +43,10 @@ const (
 	maxAnswerBytes = 8 << 20
 	foreignAnswer  = "the answer isn't Stint's: check the address and the proxy"
 	invalidKey     = "the API key contains a line break or another character that isn't printable ASCII"
+	// The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses numbers.
+	slots = 16
+	// How long a connection is reused. Some proxies close theirs after 5 seconds.
+	maxIdle = 4 * time.Second
 )
 
 // A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
@@ -101,8 +105,8 @@ type IDs struct {
 	config  Config        // without the key
 	key     func() string // fmt can't print what a function holds
 	maxAge  time.Duration // after which reserved IDs are dropped; 0 means never
-	http    http.Client
-	servers []*server          // used only by the goroutine that requests IDs
+	cluster *cluster
+	routes  []*route           // used only by the goroutine that requests IDs
 	random  *rand.Rand         // the same
 	closing context.Context    // ends all requests
 	cancel  context.CancelFunc // ends this context
@@ -124,8 +128,27 @@ type IDs struct {
 	failure      error // of all servers, since the last refill
 }
 
+// cluster is what all namespaces of a client share: the servers, and the slots for requests.
+type cluster struct {
+	slots     chan struct{}     // has an element for each slot in use
+	transport http.RoundTripper // nil means http.DefaultTransport
+	mutex     sync.Mutex        // guards the fields of the servers
+	servers   []*server         // in random order
+}
+
+// server is what all namespaces of a client know about a server.
 type server struct {
 	url      string
+	http     *http.Client    // nil until the server is chosen
+	pool     *http.Transport // nil if connections aren't reused
+	requests int             // in progress
+	// When the newest request began that got IDs, that got any answer, and that got none.
+	issued, answered, unanswered time.Time
+}
+
+// route is what one namespace knows about a server.
+type route struct {
+	*server
 	due      time.Time // when to ask it again
 	failure  error     // the last one, since the last refill
 	refusals int       // in a row, since the last refill
@@ -136,6 +159,8 @@ type call struct {
 	place *list.Element
 	id    int64
 	hasID bool
+	// A number that is requested later would probably arrive after the call has given up, and be lost.
+	sendBy time.Time // zero without a deadline
 }
 
 type idRange struct {
@@ -146,6 +171,11 @@ type idRange struct {
 // rateLimited doesn't end a row of refusals: Stint may answer 429 to a key that it has often refused.
 type rateLimited struct{ error }
 
+// silence means that a request got no complete answer.
+type silence struct{ error }
+
+func (s silence) Unwrap() error { return s.error }
+
 var errNoAnswer = errors.New("no server has answered yet")
 
 // New creates a client. It panics if there are no servers.
@@ -153,6 +183,17 @@ func New(config Config) *IDs {
 	if len(config.Servers) == 0 {
 		panic("stint: Config.Servers is empty")
 	}
+	shared := &cluster{slots: make(chan struct{}, slots)}
+	for _, i := range newRandom().Perm(len(config.Servers)) {
+		shared.servers = append(shared.servers, &server{url: strings.TrimRight(config.Servers[i], "/") + "/api/v1/ids"})
+	}
+	return newIDs(config, shared)
+}
+
+// Before Go 1.20, the global source returns the same numbers in each process.
+func newRandom() *rand.Rand { return rand.New(rand.NewSource(time.Now().UnixNano())) }
+
+func newIDs(config Config, shared *cluster) *IDs {
 	if config.Reserve == 0 {
 		config.Reserve = time.Minute
 	}
@@ -173,13 +214,10 @@ func New(config Config) *IDs {
 		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
 		ids.refusedUntil = time.Now().Add(100 * 365 * 24 * time.Hour)
 	}
-	// Before Go 1.20, the global source returns the same numbers in each process.
-	ids.random = rand.New(rand.NewSource(time.Now().UnixNano()))
-	ids.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	ids.cluster, ids.random = shared, newRandom()
 	ids.closing, ids.cancel = context.WithCancel(context.Background())
-	for _, i := range ids.random.Perm(len(config.Servers)) {
-		url := strings.TrimRight(config.Servers[i], "/") + "/api/v1/ids"
-		ids.servers = append(ids.servers, &server{url: url})
+	for _, each := range shared.servers {
+		ids.routes = append(ids.routes, &route{server: each})
 	}
 	return ids
 }
@@ -195,7 +233,7 @@ func NewWithCA(config Config, caFile string) (*IDs, error) {
 		return nil, fmt.Errorf("stint: the certificate authority %s isn't a PEM file with certificates", caFile)
 	}
 	ids := New(config)
-	ids.http.Transport = &http.Transport{
+	ids.cluster.transport = &http.Transport{
 		Proxy:           http.ProxyFromEnvironment,
 		TLSClientConfig: &tls.Config{RootCAs: authorities},
 		// Opening a connection may outlast the request that needed it.
@@ -229,9 +267,7 @@ func (c *Client) Next(ctx context.Context, namespace string) (int64, error) {
 	if !isKnown {
 		config := c.template.config
 		config.Key, config.Namespace = c.template.key(), namespace
-		created := New(config)
-		created.http.Transport = c.template.http.Transport
-		ids, _ = c.byName.LoadOrStore(namespace, created)
+		ids, _ = c.byName.LoadOrStore(namespace, newIDs(config, c.template.cluster))
 	}
 	if c.template.closing.Err() != nil {
 		return 0, ErrClosed
@@ -262,6 +298,9 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 // wait is Next for a call that has found no IDs. It holds the mutex, except while it waits.
 func (ids *IDs) wait(ctx context.Context) (int64, error) {
 	waiting := &call{}
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		waiting.sendBy = deadline.Add(-time.Until(deadline) / 10)
+	}
 	waiting.place = ids.calls.PushBack(waiting)
 	defer ids.calls.Remove(waiting.place)
 	for !waiting.hasID {
@@ -329,6 +368,9 @@ func (ids *IDs) Text(ctx context.Context, prefix string) (string, error) {
 // Close drops the reserved IDs and ends all waiting calls.
 func (ids *IDs) Close() {
 	ids.cancel()
+	for _, each := range ids.cluster.servers {
+		ids.cluster.disconnect(each)
+	}
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
 	ids.ranges = nil
@@ -350,7 +392,7 @@ func (ids *IDs) refill() {
 	enough := float64(ids.used) / math.Max(now.Sub(ids.usedSince).Seconds(), 0.001) * ids.config.Reserve.Seconds()
 	count := math.Min(math.Min(math.Max(enough, 100), float64(ids.maxCount)), float64(10*ids.size))
 	ids.isRefilling, ids.used, ids.usedSince = true, 0, now
-	needed := (finalRefusals + len(ids.servers) - 1) / len(ids.servers)
+	needed := (finalRefusals + len(ids.routes) - 1) / len(ids.routes)
 	if ids.refusal != nil {
 		needed = 1 // Confirming a refusal takes fewer.
 	}
@@ -360,27 +402,30 @@ func (ids *IDs) refill() {
 // request asks the servers until one issues IDs, or each has refused as often as needed.
 func (ids *IDs) request(count, needed int) {
 	pause := 20 * time.Millisecond
-	for _, each := range ids.servers {
-		each.failure, each.refusals = nil, 0
+	for _, each := range ids.routes {
+		each.reset()
 	}
-	for {
-		next := ids.servers[0]
-		for _, other := range ids.servers {
-			if other.due.Before(next.due) {
-				next = other
-			}
-		}
-		select {
-		case <-ids.closing.Done():
-			return
-		case <-time.After(time.Until(next.due)):
-		}
-		calls, asked := ids.demand(count)
-		if asked == 0 { // All calls have given up.
+	held := slot{cluster: ids.cluster}
+	defer held.release()
+	for held.wait(ids.closing, ids.routes) {
+		began := time.Now()
+		calls, asked, isWanted := ids.demand(count)
+		if !isWanted { // All calls have given up.
 			ids.finish(count, nil, nil, nil)
 			return
 		}
-		ranges, retryAfter, err := ids.post(next.url, asked)
+		if asked == 0 { // They are about to, but new ones may come.
+			for _, each := range ids.routes {
+				each.due = later(each.due, began.Add(20*time.Millisecond))
+			}
+			continue
+		}
+		next := ids.cluster.choose(ids.routes)
+		if next == nil {
+			continue
+		}
+		ranges, retryAfter, err := ids.post(next.server, asked)
+		ids.cluster.record(next.server, began, err)
 		refused, isRefused := err.(*RefusedError)
 		isConflict := isRefused && refused.Status == http.StatusConflict
 		if isConflict && refused.Type == "ids-not-reservable" && !ids.isOnDemand {
@@ -392,10 +437,10 @@ func (ids *IDs) request(count, needed int) {
 			continue
 		}
 		if err == nil {
-			next.due = time.Time{} // The client stays with a server that works.
 			ids.finish(count, ranges, calls, nil)
 			return
 		}
+		ids.cluster.disconnect(next.server) // A load balancer can then choose another node.
 		next.due = time.Now()
 		if ids.noteFailure(next, err, isRefused) >= needed {
 			ids.finish(count, nil, nil, refused)
@@ -415,20 +460,22 @@ func (ids *IDs) request(count, needed int) {
 }
 
 // demand returns how many of count IDs to request. If they can't be reserved, it also returns the call for each.
-func (ids *IDs) demand(count int) (calls []*call, asked int) {
+func (ids *IDs) demand(count int) (calls []*call, asked int, isWanted bool) {
 	if !ids.isOnDemand {
-		return nil, count
+		return nil, count, true
 	}
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
 	for place := ids.calls.Front(); place != nil && len(calls) < count; place = place.Next() {
-		calls = append(calls, place.Value.(*call))
+		if waiting := place.Value.(*call); waiting.sendBy.IsZero() || time.Now().Before(waiting.sendBy) {
+			calls = append(calls, waiting)
+		}
 	}
-	return calls, len(calls)
+	return calls, len(calls), ids.calls.Len() > 0
 }
 
 // noteFailure returns how often in a row every server has refused.
-func (ids *IDs) noteFailure(failed *server, err error, isRefused bool) int {
+func (ids *IDs) noteFailure(failed *route, err error, isRefused bool) int {
 	if isRefused {
 		failed.refusals++
 		err = fmt.Errorf("%s: %v", failed.url, err) // It isn't final, so errors.As must not find it.
@@ -437,7 +484,7 @@ func (ids *IDs) noteFailure(failed *server, err error, isRefused bool) int {
 	}
 	failed.failure = err
 	fewest, all := failed.refusals, err
-	for _, other := range ids.servers {
+	for _, other := range ids.routes {
 		if other.refusals < fewest {
 			fewest = other.refusals
 		}
@@ -485,7 +532,8 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 }
 
 // post requests IDs from one server. After an error, don't ask it again before the returned time has passed.
-func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
+func (ids *IDs) post(to *server, count int) ([]idRange, time.Duration, error) {
+	url := to.url
 	ctx, cancel := context.WithTimeout(ids.closing, ids.config.Timeout)
 	defer cancel()
 	form, read := "ranges", rangesOf
@@ -500,10 +548,10 @@ func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	request.Close = true // Each request has its own connection, so that a load balancer can choose another node.
+	request.Close = to.pool == nil
 	request.Header.Set("Authorization", "Bearer "+ids.key())
 	request.Header.Set("Content-Type", "application/json")
-	response, err := ids.http.Do(request)
+	response, err := to.http.Do(request)
 	var text []byte
 	if err == nil {
 		defer response.Body.Close()
@@ -513,7 +561,7 @@ func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 		if masked := ids.withoutKey(err.Error()); masked != err.Error() {
 			err = errors.New(masked) // It quotes an answer that isn't HTTP.
 		}
-		return nil, 0, err
+		return nil, 0, silence{err}
 	}
 	if len(text) > maxAnswerBytes {
 		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", url)
@@ -550,6 +598,144 @@ func (ids *IDs) withoutKey(text string) string {
 		return text
 	}
 	return strings.ReplaceAll(text, ids.key(), "***")
+}
+
+// slot is a refill's permission to send requests.
+type slot struct {
+	cluster *cluster
+	uses    int // the attempts since it was acquired; 0 if it isn't held
+}
+
+// wait waits until a server is due and the slot is held. It returns false if the client is closed.
+func (s *slot) wait(closing context.Context, routes []*route) bool {
+	due := routes[0].due
+	for _, other := range routes {
+		if other.due.Before(due) {
+			due = other.due
+		}
+	}
+	if time.Now().Before(due) {
+		s.release()
+		select {
+		case <-closing.Done():
+		case <-time.After(time.Until(due)):
+		}
+	}
+	if s.uses > len(routes) { // A slot lasts for one round of the servers, so that a failover doesn't queue again.
+		s.release()
+	}
+	if s.uses == 0 {
+		s.cluster.slots <- struct{}{}
+	}
+	s.uses++
+	return closing.Err() == nil
+}
+
+func (s *slot) release() {
+	if s.uses > 0 {
+		<-s.cluster.slots
+	}
+	s.uses = 0
+}
+
+// choose returns the best server that is due for a namespace, or nil. For a server, record must follow.
+func (c *cluster) choose(routes []*route) *route {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	now, anyAnswers := time.Now(), false
+	for _, each := range routes {
+		anyAnswers = anyAnswers || !each.isSilent()
+	}
+	best := routes[0]
+	for _, each := range routes {
+		// One request at a time finds out whether a silent server is back. More could fill all slots.
+		if anyAnswers && each.isSilent() && each.requests > 0 {
+			each.due = later(each.due, now.Add(100*time.Millisecond))
+		}
+		if each.isBetterThan(best) {
+			best = each
+		}
+	}
+	if best.due.After(now) {
+		return nil
+	}
+	if best.http == nil { // Not in New, because a program may change http.DefaultTransport after that.
+		best.createClient(c.transport)
+	}
+	best.requests++
+	return best
+}
+
+func (c *cluster) record(asked *server, began time.Time, err error) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	asked.requests--
+	if _, isSilence := err.(silence); isSilence {
+		asked.unanswered = later(asked.unanswered, began)
+	} else {
+		asked.answered = later(asked.answered, began)
+	}
+	if err == nil {
+		asked.issued = later(asked.issued, began)
+	}
+}
+
+// disconnect closes the idle connections to a server.
+func (c *cluster) disconnect(from *server) {
+	c.mutex.Lock()
+	pool := from.pool
+	c.mutex.Unlock()
+	if pool != nil {
+		pool.CloseIdleConnections()
+	}
+}
+
+// createClient gives the server its own pool of connections, if the transport can be copied.
+func (s *server) createClient(transport http.RoundTripper) {
+	s.http = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	if transport == nil {
+		transport = http.DefaultTransport
+	}
+	standard, isStandard := transport.(*http.Transport)
+	if !isStandard {
+		return
+	}
+	s.pool = standard.Clone()
+	s.pool.MaxIdleConnsPerHost, s.pool.IdleConnTimeout = slots, maxIdle
+	// No HTTP/2: requests would share a connection, so one that fails couldn't close it.
+	s.pool.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
+	if s.pool.TLSClientConfig != nil {
+		s.pool.TLSClientConfig.NextProtos = nil
+	}
+	s.http.Transport = s.pool
+}
+
+// isSilent is false if a later request was answered, because then only one namespace was slow.
+func (s *server) isSilent() bool { return s.unanswered.After(s.answered) }
+
+// reset begins a refill. Failures of earlier ones count only while their pause lasts.
+func (r *route) reset() {
+	r.failure, r.refusals = nil, 0
+	if !r.due.After(time.Now()) {
+		r.due = time.Time{}
+	}
+}
+
+func (r *route) isBetterThan(other *route) bool {
+	if !r.due.Equal(other.due) {
+		return r.due.Before(other.due)
+	}
+	if r.isSilent() != other.isSilent() {
+		return other.isSilent()
+	}
+	return r.issued.After(other.issued)
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // rangesOf returns the ranges of an answer, or none unless all are valid.

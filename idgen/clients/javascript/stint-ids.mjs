@@ -10,7 +10,8 @@
 
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { request } from 'node:https';
+import { Agent, request } from 'node:https';
+import { createSecureContext } from 'node:tls';
 
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
@@ -20,7 +21,10 @@ const TOO_FEW_LEFT = ['ids-exhausted', 'namespace-paused', 'period-full', 'quota
 // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 const MAX_COUNT = 100_000;
 const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
-const AUTHORITIES = Symbol('authorities'); // the option with which a `Client` passes on the file that it has read
+// The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
+const SLOTS = 16;
+const MAX_IDLE = 4_000; // milliseconds for which a connection is reused; some proxies close theirs after 5 s
+const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
@@ -45,6 +49,99 @@ export class Unavailable extends Error {
   name = 'Unavailable';
 }
 
+/** What all namespaces of a client know about a server. */
+class Server {
+  requests = 0; // in progress
+  // When the newest request began that got IDs, that got any answer, and that got none.
+  issued = 0;
+  answered = 0;
+  unanswered = 0;
+
+  /**
+   * @param {string} url
+   * @param {import('node:tls').SecureContext} [secureContext] has the authorities of `caFile`
+   */
+  constructor(url, secureContext) {
+    this.url = new URL(`${url.replace(/\/+$/, '')}/api/v1/ids`);
+    if (secureContext && this.url.protocol === 'https:') {
+      this.agent = new Agent({ secureContext, keepAlive: true, timeout: MAX_IDLE });
+    }
+  }
+
+  /** If a later request was answered, then only one namespace was slow. */
+  get isSilent() {
+    return this.unanswered > this.answered;
+  }
+
+  /**
+   * @param {number} began
+   * @param {boolean} isAnswered
+   * @param {boolean} hasIds
+   */
+  record(began, isAnswered, hasIds) {
+    this.requests -= 1;
+    if (isAnswered) this.answered = Math.max(this.answered, began);
+    else this.unanswered = Math.max(this.unanswered, began);
+    if (hasIds) this.issued = Math.max(this.issued, began);
+  }
+
+  /** Closes the idle connections. */
+  disconnect() {
+    for (const socket of Object.values(this.agent?.freeSockets ?? {}).flat()) socket.destroy();
+  }
+}
+
+/** What all namespaces of a client share: the servers, and the slots for requests. */
+class Cluster {
+  /** @type {Server[]} in random order */
+  servers = [];
+  #freeSlots = SLOTS;
+  /** @type {(() => void)[]} */
+  #queue = [];
+
+  /**
+   * @param {string | readonly string[]} urls
+   * @param {string} [caFile]
+   */
+  constructor(urls, caFile) {
+    const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
+    for (const url of [urls].flat()) {
+      this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, context));
+    }
+    if (this.servers.length === 0) throw new TypeError('there must be at least one server');
+  }
+
+  async acquireSlot() {
+    if (this.#freeSlots > 0) this.#freeSlots -= 1;
+    else await new Promise((grant) => this.#queue.push(grant));
+  }
+
+  releaseSlot() {
+    if (this.#queue.length > 0) this.#queue.shift()();
+    else this.#freeSlots += 1;
+  }
+
+  /**
+   * Returns the best server that is due for a namespace. Its `record` must follow.
+   *
+   * @param {Map<Server, number>} due
+   * @returns {Server | undefined}
+   */
+  choose(due) {
+    const now = performance.now();
+    const anyAnswers = this.servers.some((server) => !server.isSilent);
+    for (const [server, time] of due) {
+      // One request at a time finds out whether a silent server is back. More could fill all slots.
+      if (anyAnswers && server.isSilent && server.requests > 0) due.set(server, Math.max(time, now + 100));
+    }
+    const order = (a, b) => due.get(a) - due.get(b) || a.isSilent - b.isSilent || b.issued - a.issued;
+    const [best] = [...this.servers].sort(order);
+    if (due.get(best) > now) return undefined;
+    best.requests += 1;
+    return best;
+  }
+}
+
 /**
  * Issues the IDs of one namespace.
  *
@@ -53,12 +150,12 @@ export class Unavailable extends Error {
 export class Ids {
   #key;
   #headers;
-  #authorities;
+  #cluster;
   #namespace;
   #options;
   #maxAge;
   #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
-  #calls = new Set(); // { id } of each call that waits, the oldest first
+  #calls = new Set(); // { id, sendBy } of each call that waits, the oldest first
   #isOnDemand = false; // whether Stint has said that these IDs can't be reserved
   #maxCount = MAX_COUNT;
   #left = 0;
@@ -70,7 +167,8 @@ export class Ids {
   #refusal;
   #refusedUntil = 0;
   #failures = new Map(); // the last one of each server, since the last refill
-  #due; // when to ask each server again
+  #due; // when this namespace may ask each server again
+  #slotUses = 0; // the attempts with the current slot; 0 without a slot
   #waiting = new Set();
 
   /**
@@ -86,17 +184,15 @@ export class Ids {
    */
   constructor(servers, key, namespace, options = {}) {
     const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile } = options;
-    const urls = [servers].flat().map((server) => new URL(`${server.replace(/\/+$/, '')}/api/v1/ids`));
-    if (urls.length === 0) throw new TypeError('there must be at least one server');
-    this.#due = new Map(urls.map((url) => [url, -Math.random()])); // in random order
+    this.#cluster = options[CLUSTER] ?? new Cluster(servers, caFile);
+    this.#due = new Map(this.#cluster.servers.map((server) => [server, 0]));
     this.#key = `${key}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
     if (/[^ -~]/.test(this.#key)) {
       this.#refusal = [401, 'unauthorized', INVALID_KEY];
       this.#refusedUntil = Infinity;
     }
-    // Each request has its own connection, so that a load balancer can choose another node.
+    // `fetch` can't close a connection after a failure, so that a load balancer chooses another node. So it keeps none.
     this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json', Connection: 'close' };
-    this.#authorities = caFile === undefined ? options[AUTHORITIES] : readAuthorities(caFile);
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
@@ -130,6 +226,7 @@ export class Ids {
   close() {
     this.#isClosed = true;
     this.#ranges = [];
+    for (const server of this.#cluster.servers) server.disconnect();
     this.#wake();
   }
 
@@ -159,7 +256,8 @@ export class Ids {
   async #wait() {
     let now = performance.now();
     const deadline = now + this.#options.patience;
-    const call = { id: undefined };
+    // A number that is requested after `sendBy` would probably arrive after the call has given up, and be lost.
+    const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience };
     this.#calls.add(call);
     try {
       while (call.id === undefined) {
@@ -198,13 +296,23 @@ export class Ids {
     const refusals = new Map([...this.#due.keys()].map((server) => [server, 0])); // in a row
     const needed = this.#refusal ? 1 : Math.ceil(REFUSALS / refusals.size); // Confirming a refusal takes fewer.
     let pause = 20;
+    // Failures of earlier refills count only while their pause lasts.
+    for (const [server, due] of this.#due) if (due <= performance.now()) this.#due.set(server, 0);
     while (true) {
-      const [server, due] = [...this.#due].reduce((first, other) => (other[1] < first[1] ? other : first));
-      while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
-      if (this.#isClosed) return;
-      const calls = this.#isOnDemand ? [...this.#calls].slice(0, count) : [];
+      await this.#waitForSlot();
+      if (this.#isClosed) return this.#releaseSlot();
+      const began = performance.now();
+      const calls = this.#isOnDemand ? [...this.#calls].filter((call) => began < call.sendBy).slice(0, count) : [];
       const asked = this.#isOnDemand ? calls.length : count;
-      if (asked === 0) return this.#finish([], undefined, count); // All calls have given up.
+      if (asked === 0) {
+        if (this.#calls.size === 0) return this.#finish([], undefined, count); // All calls have given up.
+        // They are about to, but new ones may come.
+        for (const [server, due] of this.#due) this.#due.set(server, Math.max(due, began + 20));
+        continue;
+      }
+      const server = this.#cluster.choose(this.#due);
+      if (!server) continue;
+      let ranges = [];
       let retryAfter = 0;
       let status;
       let refusal;
@@ -212,9 +320,8 @@ export class Ids {
         const answer = await this.#post(server, asked);
         status = answer.status;
         const body = status === 200 ? answer.body : {};
-        const ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
+        ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
-          this.#due.set(server, -1); // The client stays with a server that works.
           for (const [place, call] of calls.entries()) {
             call.id = ranges[place].next;
             this.#calls.delete(call);
@@ -231,12 +338,15 @@ export class Ids {
           continue;
         }
         if (status >= 300 && status < 500 && ![408, 425, 429].includes(status)) refusal = problem;
-        this.#failures.set(server, `${server} answered ${status} ${problem[1]}: ${problem[2]}`);
+        this.#failures.set(server, `${server.url} answered ${status} ${problem[1]}: ${problem[2]}`);
         retryAfter = answer.retryAfter;
       } catch (error) {
         // Whatever it is, another server may work.
-        this.#failures.set(server, `${server} failed: ${this.#withoutKey(`${error.cause ?? error}`)}`);
+        this.#failures.set(server, `${server.url} failed: ${this.#withoutKey(`${error.cause ?? error}`)}`);
+      } finally {
+        server.record(began, status !== undefined, ranges.length > 0);
       }
+      server.disconnect(); // A load balancer can then choose another node.
       // Stint may answer 429 to a key that it has often refused.
       if (status !== 429) refusals.set(server, refusal ? refusals.get(server) + 1 : 0);
       this.#due.set(server, performance.now());
@@ -246,6 +356,21 @@ export class Ids {
         pause = Math.min(pause * 2, 1_000);
       }
     }
+  }
+
+  /** Waits until a server is due and this namespace has a slot. */
+  async #waitForSlot() {
+    const due = Math.min(...this.#due.values());
+    // A slot lasts for one round of the servers, so that a failover doesn't queue again.
+    if (performance.now() < due || this.#slotUses > this.#due.size) this.#releaseSlot();
+    while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
+    if (this.#slotUses === 0) await this.#cluster.acquireSlot();
+    this.#slotUses += 1;
+  }
+
+  #releaseSlot() {
+    if (this.#slotUses > 0) this.#cluster.releaseSlot();
+    this.#slotUses = 0;
   }
 
   /** Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key. */
@@ -259,6 +384,7 @@ export class Ids {
   }
 
   #finish(ranges, refusal, count) {
+    this.#releaseSlot();
     // Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
     if (ranges.some(({ next }, place) => place > 0 && next < ranges[place - 1].next)) {
       const highest = ranges.reduce((most, { next }) => Math.max(most, Number(next)), 0);
@@ -275,8 +401,9 @@ export class Ids {
   }
 
   async #post(server, count) {
-    const send = this.#authorities && server.protocol === 'https:' ? fetchTrusting(this.#authorities) : fetch;
-    const answer = await send(server, {
+    // Programs may have given `fetch` a proxy or authorities, so it stays the default.
+    const send = server.agent ? fetchWith(server.agent) : fetch;
+    const answer = await send(server.url, {
       method: 'POST',
       headers: this.#headers,
       body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
@@ -335,11 +462,8 @@ export class Client {
    * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string }} [options]
    */
   constructor(servers, key, options = {}) {
-    const authorities = options.caFile === undefined ? undefined : readAuthorities(options.caFile);
-    const shared = { ...options, caFile: undefined, [AUTHORITIES]: authorities };
-    const urls = [servers].flat();
-    this.#create = (namespace) => new Ids(urls, key, namespace, shared);
-    this.#create(''); // This checks the URLs.
+    const shared = { ...options, [CLUSTER]: new Cluster(servers, options.caFile) };
+    this.#create = (namespace) => new Ids(servers, key, namespace, shared);
   }
 
   /**
@@ -378,10 +502,11 @@ function readAuthorities(file) {
 }
 
 /** Returns as much of `fetch` as the client needs. The real one takes a certificate authority only with a package. */
-function fetchTrusting(ca) {
+function fetchWith(agent) {
   return async (url, { method, headers, body, signal }) => {
     const answer = await new Promise((resolve, reject) => {
-      request(url, { method, headers, signal, ca, agent: false }, resolve).on('error', reject).end(body);
+      const options = { method, headers: { ...headers, Connection: 'keep-alive' }, signal, agent };
+      request(url, options, resolve).on('error', reject).end(body);
     });
     return {
       status: answer.statusCode,

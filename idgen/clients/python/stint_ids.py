@@ -24,6 +24,7 @@ import ssl
 import threading
 import time
 import urllib.parse
+import weakref
 from collections.abc import Iterable
 from typing import Any, NoReturn
 
@@ -35,6 +36,9 @@ _TOO_FEW_LEFT = ("ids-exhausted", "namespace-paused", "period-full", "quota-reac
 # The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 _MAX_COUNT = 100_000
 _MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its own range
+# The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
+_SLOTS = 16
+_MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
 
@@ -85,6 +89,7 @@ class Ids:
         self._reserve, self._timeout, self._patience = reserve, timeout, patience
         self._authorities = None if ca_file is None else _read_authorities(ca_file)
         self._is_closed = False
+        self._clusters: dict[tuple[int, int], _Cluster] = {}  # by process; the namespaces of a `Client` share this
         self._use(namespace)
 
     def _use(self, namespace: str) -> None:
@@ -104,7 +109,7 @@ class Ids:
     async def next_async(self) -> int:
         """Like `next`, but other tasks of asyncio run while it waits. A cancelled call takes no reserved ID."""
         deadline = time.monotonic() + self._patience
-        call = _Call()
+        call = _Call(self._patience)
         while True:
             reserved = self._reserved()
             with reserved.lock:
@@ -129,6 +134,7 @@ class Ids:
         """Drops the reserved IDs and ends all waiting calls."""
         self._is_closed = True
         self._reserved().clear()
+        _disconnect(self._reserved().cluster.servers)
 
     def __enter__(self) -> Ids:  # noqa: PYI034 (`Self` needs Python 3.11)
         return self
@@ -141,7 +147,7 @@ class Ids:
         # process IDs that are used again. The process ID covers servers that fork without telling Python, like uWSGI.
         # There is no lock here: if another thread held it during the fork, the child would wait forever.
         process = os.getpid(), _forks
-        return self._by_process.get(process) or self._by_process.setdefault(process, _Reserved(self))
+        return self._by_process.get(process) or self._by_process.setdefault(process, _Reserved(self, process))
 
 
 class Client:
@@ -194,14 +200,110 @@ vars(Ids.next)["deconstruct"] = MigrationDefault.deconstruct
 class _Call:
     """A call that waits. If IDs can't be reserved, a request that began after it brings its `number`."""
 
-    number: int | None = None
+    def __init__(self, patience: float) -> None:
+        self.number: int | None = None
+        # A number that is requested later would probably arrive after the call has given up, and be lost.
+        self.send_by = time.monotonic() + 0.9 * patience
+
+
+class _Server:
+    """What all namespaces of a client know about a server."""
+
+    def __init__(self, url: urllib.parse.SplitResult) -> None:
+        self.url = url
+        self.requests = 0  # in progress
+        # When the newest request began that got IDs, that got any answer, and that got none.
+        self.issued = self.answered = self.unanswered = -math.inf
+        self.idle: list[tuple[http.client.HTTPConnection, float]] = []  # each with the time when it expires
+
+    def is_silent(self) -> bool:
+        """If a later request was answered, then only one namespace was slow."""
+        return self.unanswered > self.answered
+
+    def take_connection(self) -> http.client.HTTPConnection | None:
+        with contextlib.suppress(IndexError):  # `pop` is atomic, so this needs no lock.
+            while True:
+                connection, expires = self.idle.pop()
+                if time.monotonic() < expires and _is_open(connection.sock):
+                    return connection
+                connection.close()
+        return None
+
+
+class _Cluster:
+    """What all namespaces of a client share in one process: the servers, and the slots for requests."""
+
+    def __init__(self, ids: Ids) -> None:
+        self.servers = [_Server(url) for url in set(ids._servers)]
+        random.shuffle(self.servers)
+        self.timeout, self.authorities = ids._timeout, ids._authorities
+        self.lock = threading.Lock()
+        self.free_slots = _SLOTS
+        self.queue: collections.deque[threading.Event] = collections.deque()  # A `Semaphore` isn't fair.
+        self.context: ssl.SSLContext | None = None
+        weakref.finalize(self, _disconnect, self.servers)
+
+    def acquire_slot(self) -> None:
+        with self.lock:
+            if self.free_slots:
+                self.free_slots -= 1
+                return
+            granted = threading.Event()
+            self.queue.append(granted)
+        granted.wait()
+
+    def release_slot(self) -> None:
+        with self.lock:
+            if self.queue:
+                self.queue.popleft().set()
+            else:
+                self.free_slots += 1
+
+    def choose(self, due: dict[_Server, float]) -> _Server | None:
+        """Returns the best server that is due for a namespace. `record` must follow."""
+        with self.lock:
+            now = time.monotonic()
+            any_answers = not all(server.is_silent() for server in due)
+            for server in self.servers:
+                # One request at a time finds out whether a silent server is back. More could fill all slots.
+                if any_answers and server.is_silent() and server.requests:
+                    due[server] = max(due[server], now + 0.1)
+            best = min(due, key=lambda server: (due[server], server.is_silent(), -server.issued))
+            if due[best] > now:
+                return None
+            best.requests += 1
+            return best
+
+    def record(self, server: _Server, began: float, is_answered: bool, has_ids: bool) -> None:
+        with self.lock:
+            server.requests -= 1
+            if is_answered:
+                server.answered = max(server.answered, began)
+            else:
+                server.unanswered = max(server.unanswered, began)
+            if has_ids:
+                server.issued = max(server.issued, began)
+
+    def connect(self, server: _Server) -> http.client.HTTPConnection:
+        if connection := server.take_connection():
+            connection.sock.settimeout(self.timeout)
+            return connection
+        if server.url.scheme == "http":
+            connection = http.client.HTTPConnection(server.url.netloc, timeout=self.timeout)
+        else:
+            with self.lock:  # Loading the system's authorities takes about 0.1 s, so it happens once.
+                self.context = self.context or _trusting(self.authorities)
+            connection = http.client.HTTPSConnection(server.url.netloc, timeout=self.timeout, context=self.context)
+        connection.connect()
+        return connection
 
 
 class _Reserved:
     """The reserved IDs of one process."""
 
-    def __init__(self, ids: Ids) -> None:
+    def __init__(self, ids: Ids, process: tuple[int, int]) -> None:
         self.ids = ids
+        self.cluster = ids._clusters.get(process) or ids._clusters.setdefault(process, _Cluster(ids))
         self.lock = threading.RLock()  # Entering it directly is faster than through the condition.
         self.changed = threading.Condition(self.lock)
         self.calls: dict[_Call, None] = {}  # that wait, the oldest first; they may leave without the lock
@@ -218,8 +320,9 @@ class _Reserved:
         self.refused_until = 0.0
         if not (ids._key.isascii() and ids._key.isprintable()):
             self.refusal, self.refused_until = (401, "unauthorized", _INVALID_KEY), math.inf
-        self.failures: dict[urllib.parse.SplitResult, str] = {}  # the last one of each server, since the last refill
-        self.due = {server: -random.random() for server in ids._servers}  # when to ask each again; in random order
+        self.failures: dict[_Server, str] = {}  # the last one of each server, since the last refill
+        self.due = dict.fromkeys(self.cluster.servers, 0.0)  # when this namespace may ask each again
+        self.slot_uses = 0  # the attempts with the current slot; 0 without a slot
 
     def next(self) -> int:
         with self.lock:
@@ -250,7 +353,7 @@ class _Reserved:
         return bool(self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2)
 
     def wait(self) -> int:
-        call, deadline = _Call(), time.monotonic() + self.ids._patience
+        call, deadline = _Call(self.ids._patience), time.monotonic() + self.ids._patience
         try:
             while (number := self.poll(call, deadline)) is None:
                 self.changed.wait(deadline - time.monotonic())
@@ -318,15 +421,21 @@ class _Reserved:
         refusal, pause = None, 0.02
         refusals = dict.fromkeys(self.due, 0)  # in a row
         needed = 1 if self.refusal else math.ceil(_REFUSALS / len(refusals))  # Confirming a refusal takes fewer.
-        while True:
-            server = min(self.due, key=self.due.__getitem__)
-            with self.changed:
-                if self.changed.wait_for(lambda: self.ids._is_closed, max(self.due[server] - time.monotonic(), 0)):
-                    break
-                calls = list(self.calls.copy())[:count] if self.is_on_demand else []
+        # Failures of earlier refills count only while their pause lasts.
+        self.due = {server: due if due > time.monotonic() else 0 for server, due in self.due.items()}
+        while self.wait_for_slot():
+            began = time.monotonic()
+            with self.lock:
+                waiting = list(self.calls.copy()) if self.is_on_demand else []
+            calls = [call for call in waiting if began < call.send_by][:count]
             asked = len(calls) if self.is_on_demand else count
-            if asked == 0:  # All calls have given up.
+            if asked == 0 and not waiting:  # All calls have given up.
                 break
+            if asked == 0:  # They are about to, but new ones may come.
+                self.due = {server: max(due, began + 0.02) for server, due in self.due.items()}
+                continue
+            if (server := self.cluster.choose(self.due)) is None:
+                continue
             status, retry_after, is_refusal = 0, 0, False
             try:
                 status, retry_after, answer = self.post(server, asked)
@@ -334,7 +443,6 @@ class _Reserved:
                     expires = time.monotonic() + self.ids._max_age
                     ranges = _singles(answer, asked) if calls else _ranges(answer, expires)
                 if ranges:
-                    self.due[server] = -1  # The client stays with a server that works.
                     break
                 problem = self.problem(status, answer)
                 if problem[:2] == (409, "ids-not-reservable") and not self.is_on_demand:
@@ -347,8 +455,11 @@ class _Reserved:
                 failure = "answered {} {}: {}".format(*problem)
             except Exception as error:  # noqa: BLE001 (Whatever it is, another server may work.)
                 failure = self.without_key(f"failed: {error!r}")
+            finally:
+                self.cluster.record(server, began, is_answered=status != 0, has_ids=bool(ranges))
+            _disconnect([server])  # A load balancer can then choose another node.
             with self.changed:
-                self.failures[server] = f"{server.geturl()} {failure}"
+                self.failures[server] = f"{server.url.geturl()} {failure}"
             if status != 429:  # Stint may answer 429 to a key that it has often refused.
                 refusals[server] = refusals[server] + 1 if is_refusal else 0
             self.due[server] = time.monotonic()
@@ -358,7 +469,26 @@ class _Reserved:
             if not is_refusal or refusals[server] > needed:
                 self.due[server] += max(retry_after, pause * random.uniform(0.5, 1))
                 pause = min(pause * 2, 1)
+        self.release_slot()
         self.finish(ranges, calls, refusal, count)
+
+    def wait_for_slot(self) -> bool:
+        """Waits until a server is due and this namespace has a slot. Returns False if the client is closed."""
+        pause = max(min(self.due.values()) - time.monotonic(), 0)
+        # A slot lasts for one round of the servers, so that a failover doesn't queue again.
+        if pause or self.slot_uses > len(self.due):
+            self.release_slot()
+        if not self.slot_uses:
+            with self.changed:
+                self.changed.wait_for(lambda: self.ids._is_closed, pause)
+            self.cluster.acquire_slot()
+        self.slot_uses += 1
+        return not self.ids._is_closed
+
+    def release_slot(self) -> None:
+        if self.slot_uses:
+            self.cluster.release_slot()
+        self.slot_uses = 0
 
     def finish(
         self, ranges: list[list[Any]], calls: list[_Call], refusal: tuple[int, str, str] | None, count: int
@@ -390,15 +520,9 @@ class _Reserved:
     def without_key(self, text: str) -> str:
         return text.replace(self.ids._key, "***") if self.ids._key else text
 
-    def post(self, server: urllib.parse.SplitResult, count: int) -> tuple[int, int, dict[str, Any]]:
+    def post(self, server: _Server, count: int) -> tuple[int, int, dict[str, Any]]:
         """Returns the status, `Retry-After` and the JSON object of the answer, which is empty if there is none."""
-        # Each request has its own connection, so that a load balancer can choose another node.
-        if server.scheme == "http":
-            connection = http.client.HTTPConnection(server.netloc, timeout=self.ids._timeout)
-        else:
-            context = None if self.ids._authorities is None else _trusting(self.ids._authorities)
-            connection = http.client.HTTPSConnection(server.netloc, timeout=self.ids._timeout, context=context)
-        connection.connect()
+        connection = self.cluster.connect(server)
         # The timeout of a connection applies to each read, so a slow answer could take forever.
         deadline = threading.Timer(self.ids._timeout, _shut_down, [connection.sock])
         deadline.daemon = True
@@ -407,12 +531,19 @@ class _Reserved:
             form = "string" if self.is_on_demand else "ranges"
             body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": form})
             headers = {"Authorization": "Bearer " + self.ids._key, "Content-Type": "application/json"}
-            connection.request("POST", server.path.rstrip("/") + "/api/v1/ids", body, headers)
+            connection.request("POST", server.url.path.rstrip("/") + "/api/v1/ids", body, headers)
             with connection.getresponse() as answer:
                 text = _read(answer)
+        except BaseException:
+            connection.close()
+            raise
         finally:
             deadline.cancel()
-            connection.close()
+        deadline.join()  # It must not end the next request on this connection.
+        if connection.sock:
+            server.idle.append((connection, time.monotonic() + _MAX_IDLE))
+        if self.ids._is_closed:
+            _disconnect([server])
         header = answer.getheader("Retry-After", "")
         # Maintenance pages often say an hour, but end earlier.
         retry_after = min(int(header), 60) if header.isdecimal() else 0
@@ -448,7 +579,9 @@ def _read_authorities(path: str | os.PathLike[str]) -> str:
     return authorities
 
 
-def _trusting(authorities: str) -> ssl.SSLContext:
+def _trusting(authorities: str | None) -> ssl.SSLContext:
+    if authorities is None:
+        return ssl._create_default_https_context()  # the default of `http.client`, which programs may replace (PEP 476)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # It checks the certificate and the host name.
     context.load_verify_locations(cadata=authorities)
     return context
@@ -474,6 +607,24 @@ def _singles(answer: dict[str, Any], count: int) -> list[list[Any]]:
     if not all(isinstance(text, str) and re.fullmatch("[0-9]{1,19}", text) and int(text) < 2**63 for text in texts):
         return []
     return [[int(text), int(text) + 1, 1, math.inf] for text in texts]
+
+
+def _is_open(idle: socket.socket) -> bool:
+    """An idle connection has nothing to read, unless the server has given it up."""
+    try:
+        idle.setblocking(False)
+        idle.recv(1)
+    except OSError as error:
+        return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+    return False
+
+
+def _disconnect(servers: list[_Server]) -> None:
+    """Closes the idle connections. This neither reads nor writes, so after a fork it doesn't disturb the parent."""
+    for server in servers:
+        with contextlib.suppress(IndexError):
+            while True:
+                server.idle.pop()[0].close()
 
 
 def _shut_down(connection: socket.socket) -> None:

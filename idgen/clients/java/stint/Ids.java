@@ -20,6 +20,7 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -28,6 +29,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Flow;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
@@ -85,10 +87,9 @@ public final class Ids implements AutoCloseable {
     /** Creates a client with the options of {@link Ids}. */
     public Client(
         List<String> servers, String key, Duration reserve, Duration timeout, Duration patience, Path caFile) {
-      var http = httpClient(caFile);
-      var urls = List.copyOf(servers);
-      create = namespace -> new Ids(http, urls, key, namespace, reserve, timeout, patience);
-      create.apply(""); // This checks the URLs.
+      var cluster = new Cluster(servers, caFile);
+      create = namespace -> new Ids(cluster, key, namespace, reserve, timeout, patience);
+      create.apply(""); // This checks the options.
     }
 
     /** Like {@link Ids#next} for this namespace. */
@@ -118,6 +119,67 @@ public final class Ids implements AutoCloseable {
   /** A call that waits. If IDs can't be reserved, a request that began after it brings its ID. */
   private static final class Call {
     private long id = -1;
+    // A number that is requested later would probably arrive after the call has given up, and be lost.
+    private final double sendBy;
+
+    private Call(double patience) {
+      sendBy = now() + 0.9 * patience;
+    }
+  }
+
+  /** What all namespaces of a client know about a server. The monitor of the cluster guards it. */
+  private static final class Server {
+    private final URI uri;
+    private int requests; // in progress
+    // When the newest request began that got IDs, that got any answer, and that got none.
+    private double issued;
+    private double answered;
+    private double unanswered;
+
+    private Server(String url) {
+      uri = URI.create(url.replaceAll("/+$", "") + "/api/v1/ids");
+    }
+
+    /** If a later request was answered, then only one namespace was slow. */
+    private boolean isSilent() {
+      return unanswered > answered;
+    }
+  }
+
+  /** What all namespaces of a client share: the servers, and the slots for requests. */
+  private static final class Cluster {
+    private final List<Server> servers = new ArrayList<>();
+    private final Semaphore slots = new Semaphore(SLOTS, true);
+    private final HttpClient http;
+
+    private Cluster(List<String> urls, Path caFile) {
+      if (urls.isEmpty()) throw new IllegalArgumentException("there must be at least one server");
+      for (String url : Set.copyOf(urls)) servers.add(new Server(url));
+      Collections.shuffle(servers);
+      http = httpClient(caFile);
+    }
+
+    /** Returns the best server that is due for a namespace, or null. For a server, {@link #record} must follow. */
+    private synchronized Server choose(Map<Server, Double> due) {
+      double now = now();
+      boolean anyAnswers = !servers.stream().allMatch(Server::isSilent);
+      for (Server server : servers) {
+        // One request at a time finds out whether a silent server is back. More could fill all slots.
+        if (anyAnswers && server.isSilent() && server.requests > 0) due.merge(server, now + 0.1, Math::max);
+      }
+      var order = Comparator.<Server>comparingDouble(due::get).thenComparing(Server::isSilent);
+      Server best = Collections.min(servers, order.thenComparingDouble(server -> -server.issued));
+      if (due.get(best) > now) return null;
+      best.requests++;
+      return best;
+    }
+
+    private synchronized void record(Server server, double began, boolean isAnswered, boolean hasIds) {
+      server.requests--;
+      if (isAnswered) server.answered = Math.max(server.answered, began);
+      else server.unanswered = Math.max(server.unanswered, began);
+      if (hasIds) server.issued = Math.max(server.issued, began);
+    }
   }
 
   private static final class Range {
@@ -247,13 +309,15 @@ public final class Ids implements AutoCloseable {
   // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
   private static final int MAX_COUNT = 100_000;
   private static final int MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
+  // The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses numbers.
+  private static final int SLOTS = 16;
   private static final double NEVER = Double.POSITIVE_INFINITY;
   private static final String FOREIGN = "the answer isn't Stint's: check the address and the proxy";
   private static final String INVALID_KEY =
       "the API key contains a line break or another character that isn't printable ASCII";
   private static final long START = System.nanoTime();
 
-  private final HttpClient http;
+  private final Cluster cluster;
   private final String key;
   private final String namespace;
   private final double maxAge;
@@ -277,7 +341,8 @@ public final class Ids implements AutoCloseable {
   private Problem refusal;
   private double refusedUntil;
   private final Map<URI, String> failures = new ConcurrentHashMap<>(); // the last one of each, since the last refill
-  private final Map<URI, Double> due = new HashMap<>(); // when to ask each server again; at first in random order
+  private final Map<Server, Double> due = new HashMap<>(); // when this namespace may ask each again
+  private int slotUses; // the attempts with the current slot; 0 without a slot; only for the requesting thread
 
   /** Creates a client with a reserve of 60 s, a timeout of 3 s and a patience of 10 s. */
   public Ids(List<String> servers, String key, String namespace) {
@@ -307,14 +372,11 @@ public final class Ids implements AutoCloseable {
   public Ids(
       List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience,
       Path caFile) {
-    this(httpClient(caFile), servers, key, namespace, reserve, timeout, patience);
+    this(new Cluster(servers, caFile), key, namespace, reserve, timeout, patience);
   }
 
-  private Ids(
-      HttpClient http, List<String> servers, String key, String namespace, Duration reserve, Duration timeout,
-      Duration patience) {
-    if (servers.isEmpty()) throw new IllegalArgumentException("there must be at least one server");
-    for (String server : servers) due.put(URI.create(server.replaceAll("/+$", "") + "/api/v1/ids"), -Math.random());
+  private Ids(Cluster cluster, String key, String namespace, Duration reserve, Duration timeout, Duration patience) {
+    for (Server server : cluster.servers) due.put(server, 0.0);
     // Keys from files end with a line break.
     this.key = String.valueOf(key).replaceAll("^[ \t\r\n]+|[ \t\r\n]+\\z", "");
     if (!this.key.matches("[ -~]*")) {
@@ -328,7 +390,7 @@ public final class Ids implements AutoCloseable {
     this.maxAge = "snowflake".equals(namespace) ? Math.max(2 * this.reserve, 1) : NEVER;
     this.timeout = timeout.toMillis() / 1e3;
     this.patience = patience.toMillis() / 1e3;
-    this.http = http;
+    this.cluster = cluster;
   }
 
   /** Each HttpClient has threads of its own. */
@@ -417,7 +479,7 @@ public final class Ids implements AutoCloseable {
   /** Returns the ID that was requested for this call, or -1 as soon as there are reserved ones. */
   private long waitForIds() {
     double deadline = now() + patience;
-    var call = new Call();
+    var call = new Call(patience);
     calls.add(call);
     try {
       while (call.id < 0 && !hasIds()) {
@@ -465,29 +527,33 @@ public final class Ids implements AutoCloseable {
   /** Asks the servers until one issues IDs, or each has refused as often as needed. */
   private void request(long count, int needed) {
     double pause = 0.02;
-    var refusals = new HashMap<URI, Integer>(); // in a row
-    for (URI server : due.keySet()) refusals.put(server, 0);
-    while (true) {
-      URI server = Collections.min(due.entrySet(), Map.Entry.comparingByValue()).getKey();
+    var refusals = new HashMap<Server, Integer>(); // in a row
+    for (Server server : cluster.servers) refusals.put(server, 0);
+    // Failures of earlier refills count only while their pause lasts.
+    due.replaceAll((server, time) -> time > now() ? time : 0);
+    List<Range> received = List.of();
+    while (waitForSlot()) {
+      double began = now();
+      List<Call> waiting = isOnDemand ? waitingCalls() : List.of();
+      List<Call> served = waiting.stream().filter(call -> began < call.sendBy).limit(count).toList();
+      long asked = isOnDemand ? served.size() : count;
+      if (asked == 0) {
+        if (waiting.isEmpty()) break; // All calls have given up.
+        due.replaceAll((server, time) -> Math.max(time, began + 0.02)); // They are about to, but new ones may come.
+        continue;
+      }
+      Server server = cluster.choose(due);
+      if (server == null) continue;
       double retryAfter = 0;
       int status = 0;
+      boolean hasIds = false;
       Problem refused = null;
       try {
-        if (isClosedAt(due.get(server))) return;
-        List<Call> served = isOnDemand ? oldestCalls(count) : List.of();
-        long asked = isOnDemand ? served.size() : count;
-        if (asked == 0) { // All calls have given up.
-          finish(List.of(), null, count);
-          return;
-        }
-        Answer answer = post(server, asked);
+        Answer answer = post(server.uri, asked);
         status = answer.status;
-        List<Range> received = status == 200 && !isOnDemand ? Range.allOf(answer.body, now() + maxAge) : List.of();
-        if (!received.isEmpty() || status == 200 && isOnDemand && serve(served, answer.body)) {
-          due.put(server, -1.0); // The client stays with a server that works.
-          finish(received, null, count);
-          return;
-        }
+        if (status == 200 && !isOnDemand) received = Range.allOf(answer.body, now() + maxAge);
+        hasIds = !received.isEmpty() || status == 200 && isOnDemand && serve(served, answer.body);
+        if (hasIds) break;
         Problem problem = problem(answer);
         if (status == 409 && problem.type.equals("ids-not-reservable") && !isOnDemand) {
           isOnDemand = true;
@@ -498,10 +564,12 @@ public final class Ids implements AutoCloseable {
           continue;
         }
         if (status >= 300 && status < 500 && !List.of(408, 425, 429).contains(status)) refused = problem;
-        failures.put(server, server + " answered " + problem);
+        failures.put(server.uri, server.uri + " answered " + problem);
         retryAfter = answer.retryAfter;
       } catch (Exception error) { // Whatever it is, another server may work.
-        failures.put(server, server + " failed: " + withoutKey(error.toString()));
+        failures.put(server.uri, server.uri + " failed: " + withoutKey(error.toString()));
+      } finally {
+        cluster.record(server, began, status != 0, hasIds);
       }
       // Stint may answer 429 to a key that it has often refused.
       if (status != 429) refusals.put(server, refused != null ? refusals.get(server) + 1 : 0);
@@ -515,12 +583,29 @@ public final class Ids implements AutoCloseable {
         pause = Math.min(pause * 2, 1);
       }
     }
+    finish(received, null, count);
   }
 
-  private List<Call> oldestCalls(long most) {
+  /** Waits until a server is due and this namespace has a slot. Returns false if the client is closed. */
+  private boolean waitForSlot() {
+    double time = Collections.min(due.values());
+    // A slot lasts for one round of the servers, so that a failover doesn't queue again.
+    if (now() < time || slotUses > due.size()) releaseSlot();
+    if (isClosedAt(time)) return false;
+    if (slotUses == 0) cluster.slots.acquireUninterruptibly();
+    slotUses++;
+    return !isClosedAt(0);
+  }
+
+  private void releaseSlot() {
+    if (slotUses > 0) cluster.slots.release();
+    slotUses = 0;
+  }
+
+  private List<Call> waitingCalls() {
     lock.lock();
     try {
-      return calls.stream().limit(most).toList();
+      return List.copyOf(calls);
     } finally {
       lock.unlock();
     }
@@ -559,17 +644,20 @@ public final class Ids implements AutoCloseable {
     return key.isEmpty() ? text : text.replace(key, "***");
   }
 
-  private boolean isClosedAt(double time) throws InterruptedException {
+  private boolean isClosedAt(double time) {
     lock.lock();
     try {
       while (!isClosed && now() < time) waitUntil(time);
       return isClosed;
+    } catch (InterruptedException interrupted) {
+      return isClosed; // No server is due yet, so the refill waits again.
     } finally {
       lock.unlock();
     }
   }
 
   private void finish(List<Range> received, Problem refused, long count) {
+    releaseSlot();
     lock.lock();
     try {
       if (!isClosed) ranges.addAll(received);
@@ -604,7 +692,7 @@ public final class Ids implements AutoCloseable {
             .POST(HttpRequest.BodyPublishers.ofString(body))
             .build();
     var answer = new CompletableFuture<Answer>();
-    var exchange = http.sendAsync(request, head -> BodySubscribers.fromSubscriber(new Reader(head, answer)));
+    var exchange = cluster.http.sendAsync(request, head -> BodySubscribers.fromSubscriber(new Reader(head, answer)));
     exchange.whenComplete(
         (response, error) -> {
           if (error != null) answer.completeExceptionally(error);
