@@ -6,7 +6,7 @@ use std::io::{self, Read as _, Write as _};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
-use std::thread::{self, Thread};
+use std::thread::{self, JoinHandle, Thread};
 use std::time::Duration;
 
 use stint_ids::{Client, Error, Ids};
@@ -16,6 +16,7 @@ struct Program {
     ids: Option<Ids>,
     client: Option<Client>,
     authority: Option<Vec<u8>>,
+    started: Vec<JoinHandle<String>>,
     last_error: Option<Error>,
 }
 
@@ -50,6 +51,11 @@ impl Program {
                 let drawn = namespaces.split(',').map(|namespace| Ok(client.next(namespace)?.to_string()));
                 return Ok(drawn.collect::<Result<Vec<_>, Error>>()?.join(" "));
             }
+            ["start", namespaces] => namespaces.split(',').for_each(|namespace| self.start(namespace.to_owned())),
+            ["join"] => {
+                let results = self.started.drain(..).map(|call| call.join().expect("no call panics"));
+                return Ok(results.collect::<Vec<_>>().join(" "));
+            }
             ["runs", count] => return runs(ids()?, number(count)),
             ["repeat", "id", count] => {
                 let ids = ids()?;
@@ -77,6 +83,12 @@ impl Program {
             _ => panic!("unknown command: {command:?}"),
         }
         Ok("ok".to_owned())
+    }
+
+    fn start(&mut self, namespace: String) {
+        let client = self.client.clone().expect("a client is open");
+        let call = move || client.next(&namespace).map_or_else(|_| "failed".to_owned(), |id| id.to_string());
+        self.started.push(thread::spawn(call));
     }
 
     /// Forks, and returns the result of `next` in the child process. The child then drops its copy of the client.

@@ -1,11 +1,11 @@
-//! A client for any number of namespaces. They share the settings, and have threads only while they wait for a server.
+//! A client for any number of namespaces. They share the servers, and have threads only while they wait for a server.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::http::Http;
+use crate::cluster::Cluster;
 use crate::refill::Refill;
 use crate::shared::Shared;
 use crate::stock::Stock;
@@ -19,9 +19,8 @@ pub struct Client(Arc<Inner>);
 
 /// The state that all clones of a client share. Background threads don't hold it, so it is dropped with the last clone.
 struct Inner {
-    process: u32,
-    servers: Vec<String>,
-    http: Arc<Http>,
+    fork_guard: forkguard::Guard,
+    cluster: Arc<Cluster>,
     reserve: Duration,
     patience: Duration,
     /// The state of each namespace, by name. `None` once the client is closed.
@@ -66,9 +65,10 @@ impl Client {
         self.0.close();
     }
 
-    pub(crate) fn with(servers: Vec<String>, http: Http, reserve: Duration, patience: Duration) -> Self {
-        let (http, namespaces) = (Arc::new(http), Mutex::new(Some(HashMap::new())));
-        Self(Arc::new(Inner { process: std::process::id(), servers, http, reserve, patience, namespaces }))
+    pub(crate) fn with(cluster: Cluster, reserve: Duration, patience: Duration) -> Result<Self, Error> {
+        let fork_guard = forkguard::Guard::try_new().map_err(|error| Error::Setup(error.to_string()))?;
+        let namespaces = Mutex::new(Some(HashMap::new()));
+        Ok(Self(Arc::new(Inner { fork_guard, cluster: Arc::new(cluster), reserve, patience, namespaces })))
     }
 
     pub(crate) fn check_process(&self) -> Result<(), Error> {
@@ -77,10 +77,10 @@ impl Client {
 
     pub(crate) fn namespace(&self, name: &str) -> Result<Arc<Shared>, Error> {
         self.check_process()?;
-        let Inner { servers, http, reserve, patience, namespaces, .. } = &*self.0;
+        let Inner { cluster, reserve, patience, namespaces, .. } = &*self.0;
         let mut namespaces = namespaces.lock().unwrap_or_else(PoisonError::into_inner);
         let shared = namespaces.as_mut().ok_or(Error::Closed)?.entry(name.to_owned()).or_insert_with(|| {
-            let refill = Refill::new(servers.clone(), Arc::clone(http), name.to_owned());
+            let refill = Refill::new(Arc::clone(cluster), name.to_owned());
             Arc::new(Shared::new(Stock::new(*reserve, name == "snowflake"), refill, *patience))
         });
         Ok(Arc::clone(shared))
@@ -94,10 +94,11 @@ impl fmt::Debug for Client {
 }
 
 impl Inner {
-    /// After a fork, the child must touch nothing: the IDs and the socket are still its parent's, and a lock may be
+    /// After a fork, the child must touch nothing: the IDs and the sockets are still its parent's, and a lock may be
     /// held by a thread that the child doesn't have.
     fn is_forked(&self) -> bool {
-        std::process::id() != self.process
+        // A guard reports a fork only once, so ask a copy. It compares a counter, and needs no system call.
+        self.fork_guard.clone().detected_fork()
     }
 
     fn close(&self) {
@@ -108,7 +109,7 @@ impl Inner {
         for shared in namespaces.unwrap_or_default().values() {
             shared.close();
         }
-        self.http.interrupt();
+        self.cluster.http.interrupt();
     }
 }
 

@@ -10,6 +10,7 @@ use ureq::Agent;
 use ureq::http::{Response, Uri};
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig};
 
+use crate::cluster::SLOTS;
 use crate::error::{Error, Problem};
 use crate::stock::Range;
 
@@ -19,6 +20,8 @@ const MAX_ANSWER_BYTES: u64 = 8 << 20;
 const MAX_QUOTED_CHARS: usize = 1_000;
 /// The upper limit for `Retry-After`. Maintenance pages often ask for an hour, but end earlier.
 const MAX_RETRY_AFTER: Duration = Duration::from_mins(1);
+/// How long a connection is reused. Some proxies close theirs after 5 seconds.
+const MAX_IDLE: Duration = Duration::from_secs(4);
 const FOREIGN: &str = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY: &str = "the API key contains a line break or another character that isn't printable ASCII";
 
@@ -43,6 +46,14 @@ pub(crate) enum Form {
     String,
 }
 
+/// Where a request goes.
+#[derive(Clone, Copy)]
+pub(crate) struct Target<'a> {
+    pub(crate) url: &'a str,
+    /// Whether to close the idle connections to this server, instead of using one.
+    pub(crate) must_reconnect: bool,
+}
+
 /// The HTTP client. It doesn't implement `Debug`, because it holds the API key.
 pub(crate) struct Http {
     agent: Agent,
@@ -59,8 +70,9 @@ impl Http {
             .tls_config(tls)
             .http_status_as_error(false)
             .max_redirects(0)
-            // Each request has its own connection, so that a load balancer can choose another node.
-            .max_idle_connections(0)
+            .max_idle_connections(SLOTS)
+            .max_idle_connections_per_host(SLOTS)
+            .max_idle_age(MAX_IDLE)
             // ureq would send even plain HTTP, with the key, through a proxy that is meant for the internet.
             .proxy(None);
         Ok(Self { agent: config.build().new_agent(), key })
@@ -74,14 +86,20 @@ impl Http {
         Err(Problem { status: 401, kind: "unauthorized".to_owned(), detail: INVALID_KEY.to_owned() })
     }
 
-    /// Ends the request in progress. All later ones fail.
+    /// Ends the requests in progress. All later ones fail.
     pub(crate) fn interrupt(&self) {
         self.agent.clone().shutdown();
     }
 
     /// Requests IDs from one server, and returns valid ranges with 1 to `count` IDs in total. With [`Form::String`],
     /// returns exactly `count` ranges of one ID each.
-    pub(crate) fn post(&self, server: &str, namespace: &str, count: u64, form: Form) -> Result<Vec<Range>, Failure> {
+    pub(crate) fn post(
+        &self,
+        server: Target<'_>,
+        namespace: &str,
+        count: u64,
+        form: Form,
+    ) -> Result<Vec<Range>, Failure> {
         // ureq panics if it can't start a thread to resolve the name. That must not end the refills for good.
         let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, namespace, count, form)))
             .map_err(|_| Failure::NoAnswer("the HTTP client panicked".to_owned()))?
@@ -101,12 +119,20 @@ impl Http {
         Err(Failure::Temporary { problem, retry_after: Duration::from_secs(seconds.unwrap_or(0)).min(MAX_RETRY_AFTER) })
     }
 
-    fn send(&self, server: &str, namespace: &str, count: u64, form: Form) -> Result<Response<Vec<u8>>, ureq::Error> {
-        let (head, body) = self
-            .agent
-            .post(format!("{server}/api/v1/ids"))
+    fn send(
+        &self,
+        server: Target<'_>,
+        namespace: &str,
+        count: u64,
+        form: Form,
+    ) -> Result<Response<Vec<u8>>, ureq::Error> {
+        let mut request = self.agent.post(format!("{}/api/v1/ids", server.url));
+        if server.must_reconnect {
+            // Only then, because ureq doesn't cache the TLS settings of a request that has its own configuration.
+            request = request.config().max_idle_age(Duration::ZERO).build();
+        }
+        let (head, body) = request
             .header("Authorization", format!("Bearer {}", self.key))
-            .header("Connection", "close")
             .content_type("application/json")
             .send(json!({ "namespace": namespace, "count": count, "as": form }).to_string())?
             .into_parts();

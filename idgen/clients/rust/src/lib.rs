@@ -14,6 +14,7 @@
 #![warn(missing_docs)]
 
 mod client;
+mod cluster;
 mod error;
 mod http;
 mod refill;
@@ -27,6 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::client::Client;
+use crate::cluster::Cluster;
 pub use crate::error::{Error, Problem};
 use crate::http::Http;
 use crate::shared::Shared;
@@ -194,7 +196,7 @@ impl Builder {
     pub fn build_client(self) -> Result<Client, Error> {
         let servers = http::urls(&self.servers)?;
         let tls = http::tls(&servers, &self.authorities)?;
-        Ok(Client::with(servers, Http::new(self.key, self.timeout, tls)?, self.reserve, self.patience))
+        Client::with(Cluster::new(servers, Http::new(self.key, self.timeout, tls)?), self.reserve, self.patience)
     }
 }
 

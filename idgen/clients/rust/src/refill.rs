@@ -1,12 +1,12 @@
-//! The thread that requests IDs. It asks the servers round-robin until a server issues IDs, and then stays with that
-//! server. A refusal is final only when every server has given it.
+//! The thread that requests IDs. It begins with the server that last issued IDs to the client, and goes on round-robin.
+//! A refusal is final only when every server has given it.
 
-use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::cluster::{Cluster, Slot, random};
 use crate::error::Problem;
-use crate::http::{Failure, Form, Http};
+use crate::http::{Failure, Form};
 use crate::shared::Shared;
 use crate::stock::Range;
 
@@ -18,20 +18,17 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Refill {
-    /// The servers, shuffled to spread the load of many clients. Never empty.
-    servers: Vec<Server>,
-    http: Arc<Http>,
+    cluster: Arc<Cluster>,
+    /// When this namespace may ask each server again after a failure.
+    due: Vec<Option<Instant>>,
     namespace: String,
     was_refused: bool,
     /// The format to request. It changes to strings once Stint has answered that these IDs can't be reserved.
     form: Form,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Server {
-    url: String,
-    /// When to retry this server after a failure.
-    due: Option<Instant>,
     /// How often in a row this server has refused during the current refill.
     refusals: usize,
     /// This server's last error during the current refill.
@@ -39,16 +36,18 @@ struct Server {
 }
 
 impl Refill {
-    pub(crate) fn new(mut urls: Vec<String>, http: Arc<Http>, namespace: String) -> Self {
-        urls.sort_by_cached_key(|_| random());
-        let servers = urls.into_iter().map(|url| Server { url, ..Server::default() }).collect();
-        Self { servers, http, namespace, was_refused: false, form: Form::Ranges }
+    pub(crate) fn new(cluster: Arc<Cluster>, namespace: String) -> Self {
+        Self { due: vec![None; cluster.urls.len()], cluster, namespace, was_refused: false, form: Form::Ranges }
     }
 
     /// Requests `count` IDs and delivers the answer, unless the client is closed.
     pub(crate) fn fill(&mut self, shared: &Shared, mut count: u64) {
         // If the previous refill was refused too, one refusal from each server is enough.
-        let needed = if self.was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.servers.len()) };
+        let needed = if self.was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.due.len()) };
+        // Failures of earlier refills count only while their pause lasts.
+        for due in &mut self.due {
+            due.take_if(|due| *due <= Instant::now());
+        }
         let Some(answer) = self.request(shared, &mut count, needed) else { return };
         self.was_refused = answer.is_err();
         shared.deliver(count, answer);
@@ -57,24 +56,31 @@ impl Refill {
     /// Asks the servers until one issues IDs, or each has refused `needed` times in a row. Lowers `count` if fewer IDs
     /// may be left. Returns the IDs to reserve, or nothing if the client is closed.
     fn request(&mut self, shared: &Shared, count: &mut u64, needed: usize) -> Option<Result<Vec<Range>, Problem>> {
-        if let Err(problem) = self.http.check_key() {
+        let cluster = &*self.cluster;
+        if let Err(problem) = cluster.http.check_key() {
             return Some(Err(problem));
         }
-        for server in &mut self.servers {
-            (server.refusals, server.failure) = (0, None);
-        }
+        let mut servers = vec![Server::default(); self.due.len()];
         let mut pause = FIRST_PAUSE;
+        let mut slot = None;
         loop {
-            let server = self.servers.iter_mut().min_by_key(|server| server.due)?;
-            shared.pause(server.due)?;
+            slot = Some(wait_for_slot(cluster, shared, &self.due, slot)?);
+            let began = Instant::now();
             let calls = (self.form == Form::String).then(|| shared.oldest_calls(*count));
             let asked = calls.as_ref().map_or(*count, |calls| calls.len() as u64);
             if asked == 0 {
-                return Some(Ok(Vec::new())); // All calls have given up.
+                if !shared.has_calls() {
+                    return Some(Ok(Vec::new())); // All calls have given up.
+                }
+                // They are about to, but new ones may come.
+                self.due.iter_mut().for_each(|due| *due = Some(began + FIRST_PAUSE).max(*due));
+                continue;
             }
-            let failure = match self.http.post(&server.url, &self.namespace, asked, self.form) {
+            let Some((index, target)) = cluster.choose(&mut self.due) else { continue };
+            let answer = cluster.http.post(target, &self.namespace, asked, self.form);
+            cluster.record(index, began, answer.as_ref().err());
+            let failure = match answer {
                 Ok(ranges) => {
-                    server.due = None;
                     let Some(calls) = calls else { return Some(Ok(ranges)) };
                     shared.serve(&calls, &ranges);
                     return Some(Ok(Vec::new()));
@@ -93,21 +99,38 @@ impl Refill {
                 }
                 Err(failure) => failure,
             };
-            server.note(&failure, needed, &mut pause);
+            cluster.disconnect(index);
+            self.due[index] = Some(servers[index].note(target.url, &failure, needed, &mut pause));
             if let Failure::Refused(problem) = failure
-                && self.servers.iter().all(|server| server.refusals >= needed)
+                && servers.iter().all(|server| server.refusals >= needed)
             {
                 return Some(Err(problem));
             }
-            shared.report(self.servers.iter().filter_map(|server| server.failure.clone()).collect());
+            shared.report(servers.iter().filter_map(|server| server.failure.clone()).collect());
         }
     }
 }
 
+/// Waits until a server is due and the namespace has a slot. Returns nothing if the client is closed.
+fn wait_for_slot<'a>(
+    cluster: &'a Cluster,
+    shared: &Shared,
+    due: &[Option<Instant>],
+    held: Option<Slot<'a>>,
+) -> Option<Slot<'a>> {
+    let first = *due.iter().min()?;
+    // A slot lasts for one round of the servers, so that a failover doesn't queue again.
+    let held = held.filter(|slot| first <= Some(Instant::now()) && slot.uses <= due.len());
+    shared.pause(first)?;
+    let mut slot = held.unwrap_or_else(|| cluster.acquire_slot());
+    slot.uses += 1;
+    shared.pause(None).map(|()| slot)
+}
+
 impl Server {
-    /// Records a failure, and schedules the retry with exponential backoff and jitter.
-    fn note(&mut self, failure: &Failure, needed: usize, pause: &mut Duration) {
-        self.failure = Some(format!("{} {failure}", self.url));
+    /// Records a failure, and returns when to retry, with exponential backoff and jitter.
+    fn note(&mut self, url: &str, failure: &Failure, needed: usize, pause: &mut Duration) -> Instant {
+        self.failure = Some(format!("{url} {failure}"));
         self.refusals = match failure {
             Failure::Refused(_) => self.refusals + 1,
             // A 429 doesn't reset the count, because Stint may rate-limit an API key that it has often refused.
@@ -115,20 +138,12 @@ impl Server {
             Failure::Temporary { .. } | Failure::NoAnswer(_) => 0,
         };
         let at_least = match failure {
-            Failure::Refused(_) if self.refusals <= needed => {
-                self.due = Some(Instant::now());
-                return;
-            }
+            Failure::Refused(_) if self.refusals <= needed => return Instant::now(),
             Failure::Temporary { retry_after, .. } => *retry_after,
             Failure::Refused(_) | Failure::NoAnswer(_) => Duration::ZERO,
         };
         let jittered = *pause * (50 + u32::from(random().to_le_bytes()[0]) % 51) / 100;
-        self.due = Some(Instant::now() + jittered.max(at_least));
         *pause = (*pause * 2).min(LONGEST_PAUSE);
+        Instant::now() + jittered.max(at_least)
     }
-}
-
-/// A random number from the hash keys of a new `RandomState`, which is random enough to spread load.
-fn random() -> u64 {
-    RandomState::new().hash_one(())
 }

@@ -173,8 +173,14 @@ impl Shared {
         (!state.is_closed).then_some(())
     }
 
+    pub(crate) fn has_calls(&self) -> bool {
+        !self.lock().calls.is_empty()
+    }
+
+    /// Leaves out calls in the last tenth of their patience. Their numbers would probably arrive too late, and be lost.
     pub(crate) fn oldest_calls(&self, most: u64) -> Vec<Ticket> {
-        self.lock().calls.iter().take(usize::try_from(most).unwrap_or(usize::MAX)).copied().collect()
+        let earliest = (Instant::now() + self.patience / 10, 0);
+        self.lock().calls.range(earliest..).take(usize::try_from(most).unwrap_or(usize::MAX)).copied().collect()
     }
 
     /// Gives each call the ID that was requested for it. If the call has given up, nobody gets that ID.
