@@ -8,12 +8,15 @@ import java.io.StringWriter;
 import java.lang.management.ManagementFactory;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Scanner;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -23,6 +26,8 @@ import stint.Ids;
 /** The test program of the Java client. See program.py. */
 public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
+  private static final List<CompletableFuture<String>> STARTED = new ArrayList<>();
+  private static Path authority;
   private static Ids ids;
   private static Ids.Client client;
   private static RuntimeException lastError;
@@ -39,10 +44,18 @@ public class Program {
       return switch (line[0]) {
         case "open" -> {
           String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
-          ids = new Ids(List.of(line[1].split(",")), key, line[3], time(line[4]), time(line[5]), time(line[6]));
-          client = new Ids.Client(List.of(line[1].split(",")), key, time(line[4]), time(line[5]), time(line[6]), null);
+          var servers = List.of(line[1].split(","));
+          ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority);
+          client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority);
+          authority = null;
           yield "ok";
         }
+        case "trust" -> {
+          authority = Path.of(URLDecoder.decode(line[1], StandardCharsets.UTF_8));
+          yield "ok";
+        }
+        case "start" -> start(line[1].split(","));
+        case "join" -> join();
         case "next" -> next(Integer.parseInt(line[1]));
         case "each" -> String.join(" ", Stream.of(line[1].split(",")).map(name -> "" + client.next(name)).toList());
         case "runs" -> runs(Integer.parseInt(line[1]));
@@ -70,6 +83,20 @@ public class Program {
     } catch (IllegalStateException error) {
       return "closed";
     }
+  }
+
+  private static String start(String[] namespaces) {
+    for (String name : namespaces) {
+      var call = CompletableFuture.supplyAsync(() -> "" + client.next(name), task -> new Thread(task).start());
+      STARTED.add(call.exceptionally(error -> "failed"));
+    }
+    return "ok";
+  }
+
+  private static String join() {
+    var results = STARTED.stream().map(CompletableFuture::join).toList();
+    STARTED.clear();
+    return String.join(" ", results);
   }
 
   private static String why() {

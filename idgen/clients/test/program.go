@@ -23,6 +23,8 @@ var (
 	patience  time.Duration
 	config    stint.Config
 	lastError error
+	authority string
+	started   []chan string
 )
 
 func main() {
@@ -60,6 +62,19 @@ func run(line []string) (string, error) {
 			Timeout:   seconds(line[5]),
 		}
 		ids, client = stint.New(config), stint.NewClient(config)
+		if authority != "" {
+			ids, _ = stint.NewWithCA(config, authority)
+			client, _ = stint.NewClientWithCA(config, authority)
+			authority = ""
+		}
+	case "trust":
+		authority, _ = url.PathUnescape(line[1])
+	case "start":
+		for _, namespace := range strings.Split(line[1], ",") {
+			start(namespace)
+		}
+	case "join":
+		return join(), nil
 	case "each":
 		return each(ctx, strings.Split(line[1], ","))
 	case "next":
@@ -81,6 +96,27 @@ func run(line []string) (string, error) {
 		client.Close()
 	}
 	return "ok", nil
+}
+
+func start(namespace string) {
+	result := make(chan string, 1)
+	started = append(started, result)
+	go func() {
+		id, err := run([]string{"each", namespace})
+		if err != nil {
+			id = "failed"
+		}
+		result <- id
+	}()
+}
+
+func join() string {
+	var results []string
+	for _, result := range started {
+		results = append(results, <-result)
+	}
+	started = nil
+	return strings.Join(results, " ")
 }
 
 func seconds(text string) time.Duration {

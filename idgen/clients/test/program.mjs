@@ -8,15 +8,27 @@ let ids;
 let client;
 let withNumbers; // the same client without `bigint`, as it is by default
 let lastError;
+let caFile;
+const started = [];
 const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
-    const options = { reserve, timeout, patience, bigint: true };
+    const options = { reserve, timeout, patience, bigint: true, caFile };
+    caFile = undefined;
     ids = new Ids(servers.split(','), decodeURIComponent(key), namespace, options);
     client = new Client(servers.split(','), decodeURIComponent(key), options);
     withNumbers = new Ids(servers.split(','), decodeURIComponent(key), namespace, { ...options, bigint: false });
     return 'ok';
   },
+  trust(file) {
+    caFile = decodeURIComponent(file);
+    return 'ok';
+  },
+  start(namespaces) {
+    for (const namespace of namespaces.split(',')) started.push(client.next(namespace).catch(() => 'failed'));
+    return 'ok';
+  },
+  join: async () => (await Promise.all(started.splice(0))).join(' '),
   async repeat(what, count) {
     let last;
     if (what === 'id') for (let i = Number(count); i > 0; i--) last = await withNumbers.next();

@@ -6,6 +6,8 @@ It reads commands from stdin and answers each with a line:
     next COUNT                                             new IDs, drawn by 4 threads
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
     each NAMESPACES                                        a new ID of each, from one client for all namespaces
+    start NAMESPACES                                       ok; like `each`, but all at once and in the background
+    join                                                   the result of each started call: an ID, or `failed`
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
     text PREFIX                                            a new ID as text
     close                                                  ok
@@ -15,7 +17,7 @@ It reads commands from stdin and answers each with a line:
     locale NAME                                            ok (only Java)
     fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
                                                            child's answer to `next` (Rust)
-    trust FILE                                             ok; the next client trusts this authority (only Rust)
+    trust FILE                                             ok; the next client trusts this authority
     drop                                                   ok; drops the client without closing it (only Rust)
 
 KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or `forked`.
@@ -82,7 +84,8 @@ def pickled(error):
     return "same" if (repr(copy), vars(copy)) == (repr(error), vars(error)) else repr(copy)
 
 
-last_error = None
+last_error, authority, started = None, None, []
+background = concurrent.futures.ThreadPoolExecutor(1_000)
 threads = concurrent.futures.ThreadPoolExecutor(4)
 for line in sys.stdin:
     command, *arguments = line.split()
@@ -92,10 +95,17 @@ for line in sys.stdin:
             servers, key, namespace, *times = arguments
             key = urllib.parse.unquote(key)
             reserve, timeout, patience = map(float, times)
-            ids = stint_ids.Ids(
-                servers.split(","), key, namespace, reserve=reserve, timeout=timeout, patience=patience
-            )
-            client = stint_ids.Client(servers.split(","), key, reserve=reserve, timeout=timeout, patience=patience)
+            options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
+            ids = stint_ids.Ids(servers.split(","), key, namespace, **options)
+            client = stint_ids.Client(servers.split(","), key, **options)
+            authority = None
+        elif command == "trust":
+            authority = urllib.parse.unquote(arguments[0])
+        elif command == "start":
+            started += [background.submit(client.next, namespace) for namespace in arguments[0].split(",")]
+        elif command == "join":
+            answer = ["failed" if call.exception() else call.result() for call in started]
+            started.clear()
         elif command == "each":
             answer = [client.next(namespace) for namespace in arguments[0].split(",")]
         elif command == "next":

@@ -5,21 +5,22 @@ import os
 import pathlib
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
+from connections import Connections, OwnPool, PythonConnections
 from kinds import Kinds
-from servers import KEY, Server, TlsServer, balancer, problem
+from servers import KEY, Server, balancer, problem
+from tenants import Tenants
 
 # How many seconds a step may take before its test fails. On a busy machine, reading 8 MiB takes several.
 DEADLINE = 30
 
 
-class Rules(Kinds):
+class Rules(Kinds, Tenants, Connections):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -40,6 +41,7 @@ class Rules(Kinds):
 
     def tearDown(self):
         self.ask("close")
+        self.ask("join")
 
     @contextlib.contextmanager
     def another_program(self, **variables):
@@ -359,7 +361,7 @@ class SharingThreads:
         self.assertEqual(self.ask("pins"), "false")
 
 
-class Python(Rules, Serializing, unittest.TestCase):
+class Python(Rules, OwnPool, PythonConnections, Serializing, unittest.TestCase):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()
         drawn = self.draw(20)
@@ -368,7 +370,7 @@ class Python(Rules, Serializing, unittest.TestCase):
         self.assertEqual((len(drawn), len(set(drawn))), (160, 160))
 
 
-class JavaScript(Rules, SharingThreads, unittest.TestCase):
+class JavaScript(Rules, OwnPool, SharingThreads, unittest.TestCase):
     pass
 
 
@@ -382,20 +384,11 @@ class Java(Rules, Serializing, SharingThreads, unittest.TestCase):
             self.ask("locale en_US")
 
 
-class Go(Rules, unittest.TestCase):
+class Go(Rules, OwnPool, unittest.TestCase):
     pass
 
 
-class Rust(Rules, SharingThreads, unittest.TestCase):
-    def tls_server(self, name="127.0.0.1"):
-        directory = tempfile.TemporaryDirectory()
-        self.addCleanup(directory.cleanup)
-        return TlsServer(pathlib.Path(directory.name, "tls"), name)
-
-    def open_trusting(self, trusted, server, **options):
-        self.assertEqual(self.ask(f"trust {urllib.parse.quote(str(trusted.authority))}"), "ok")
-        self.open(server, **options)
-
+class Rust(Rules, OwnPool, SharingThreads, unittest.TestCase):
     def test_a_private_authority_is_trusted_instead_of_those_of_the_system(self):
         public, private = self.tls_server(), self.tls_server()
         with self.another_program(SSL_CERT_FILE=str(public.authority)):

@@ -1,11 +1,13 @@
 """Servers for rules.py, which issue IDs like Stint or misbehave as a test says."""
 from __future__ import annotations
 
+import collections
 import contextlib
 import http.server
 import itertools
 import json
 import pathlib
+import socket
 import ssl
 import subprocess
 import threading
@@ -16,12 +18,14 @@ from typing import Any
 KEY = "stint_5ecre7"
 # Gets the count. Returns the status, the body as a dict or in parts of text, and any headers.
 Answer = Callable[[int], tuple[Any, ...]]
+Fault = Callable[[str], "tuple[Any, ...] | None"]
 
 
 class Server(http.server.ThreadingHTTPServer):
     """Issues the IDs from `first` on, unless a test replaces `answer`."""
 
     daemon_threads = True
+    request_queue_size = 256  # Beyond it, a new connection waits for a second.
 
     def __init__(self, first: int = 1, answer: Answer | None = None, namespace: str = "orders") -> None:
         super().__init__(("127.0.0.1", 0), Handler)
@@ -30,6 +34,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.answer: Answer = answer or self.issue
         self.times: list[float] = []  # of all requests
         self.counts: list[int] = []
+        self.connections: list[socket.socket] = []  # all that it has accepted
         self.nodes: Iterator[Server] = itertools.repeat(self)  # who answers each connection
         threading.Thread(target=self.serve_forever, args=(60,), daemon=True).start()
 
@@ -40,6 +45,12 @@ class Server(http.server.ThreadingHTTPServer):
     def issue(self, count: int) -> tuple[Any, ...]:
         self.next += count
         return 200, {"namespace": self.namespace, "ranges": [{"start": self.next - count, "end": self.next}]}
+
+    def respond(self, namespace: str, count: int, form: str) -> tuple[Any, ...]:
+        assert (namespace, form) == (self.namespace, self.form), (namespace, form)
+        self.times.append(time.monotonic())
+        self.counts.append(count)
+        return self.answer(count)
 
 
 class Periodic(Server):
@@ -54,6 +65,32 @@ class Periodic(Server):
             return problem(409, "period-full")(count)
         self.next += count
         return 200, {"namespace": self.namespace, "ids": [str(id) for id in range(self.next - count, self.next)]}
+
+    def respond(self, namespace: str, count: int, form: str) -> tuple[Any, ...]:
+        if form != "ranges":
+            return super().respond(namespace, count, form)
+        self.reservations += 1
+        return problem(409, "ids-not-reservable")(count)
+
+
+class Compact(Server):
+    """Issues 1, 2, 3, … in each namespace. First, `fault` gets the namespace, and may wait or return an answer."""
+
+    def __init__(self, fault: Fault = lambda _: None) -> None:
+        super().__init__()
+        self.fault = fault
+        self.asked: list[str] = []  # the namespaces of all requests
+        self.issued: collections.Counter[str] = collections.Counter()
+
+    def respond(self, namespace: str, count: int, form: str) -> tuple[Any, ...]:
+        self.asked.append(namespace)
+        if answer := self.fault(namespace):
+            return answer
+        if form == "ranges":
+            return problem(409, "ids-not-reservable")(count)
+        first = self.issued[namespace] + 1
+        self.issued[namespace] += count
+        return 200, {"namespace": namespace, "ids": [str(first + place) for place in range(count)]}
 
 
 class Scrambled(Server):
@@ -119,6 +156,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def handle(self) -> None:
         self.node = next(self.server.nodes)
+        self.node.connections.append(self.connection)
         with contextlib.suppress(ConnectionError):  # The client has hung up.
             super().handle()
 
@@ -127,16 +165,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if not text:  # The client was closed after it had sent the headers.
             return
         request = json.loads(text)
-        assert request == {"namespace": self.node.namespace, "count": request["count"], "as": request["as"]}, request
+        assert request.keys() == {"namespace", "count", "as"}, request
         assert (self.path, self.headers["Authorization"]) == ("/api/v1/ids", f"Bearer {KEY}"), self.path
-        if isinstance(self.node, Periodic) and request["as"] == "ranges":
-            self.node.reservations += 1
-            status, body, *headers = problem(409, "ids-not-reservable")(request["count"])
-        else:
-            assert request["as"] == self.node.form, request
-            self.node.times.append(time.monotonic())
-            self.node.counts.append(request["count"])
-            status, body, *headers = self.node.answer(request["count"])
+        status, body, *headers = self.node.respond(request["namespace"], request["count"], request["as"])
         if isinstance(body, dict):
             body = json.dumps(body)
         if isinstance(body, str):

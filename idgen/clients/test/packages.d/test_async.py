@@ -15,8 +15,8 @@ from typing import Any
 
 CLIENTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(CLIENTS / "python"), str(CLIENTS / "test")]
-from servers import KEY, Server, problem
-from stint_ids import Ids, Refused, Unavailable
+from servers import KEY, Compact, Server, problem
+from stint_ids import Client, Ids, Refused, Unavailable
 
 
 async def draw(ids: Ids, count: int) -> list[int]:
@@ -131,3 +131,21 @@ class Async(unittest.IsolatedAsyncioTestCase):
             thread.submit(child.start).result()
         self.assertTrue(reader.poll(20))
         self.assertEqual((reader.recv(), asyncio.run(draw(self.ids, 2))), ([101, 102], [2, 3]))
+
+    async def test_a_child_has_its_own_slots_while_its_parent_uses_all(self) -> None:
+        def fault(tenant: str) -> None:
+            if tenant != "child":
+                self.answer_now.wait()
+
+        server = Compact(fault)
+        client = Client(server.url, KEY, timeout=60, patience=60)
+        self.addCleanup(client.close)
+        calls = [asyncio.create_task(client.next_async(f"t.{number}")) for number in range(20)]
+        while len(server.asked) < 16 and not calls[0].done():
+            await asyncio.sleep(0.005)
+        fork = multiprocessing.get_context("fork")
+        reader, writer = fork.Pipe()
+        fork.Process(target=lambda: writer.send(client.next("child")), daemon=True).start()
+        self.assertTrue(reader.poll(20))
+        self.answer_now.set()
+        self.assertEqual([reader.recv(), *await soon(*calls)], [1] * 21)

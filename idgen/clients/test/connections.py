@@ -1,0 +1,80 @@
+"""The rules of rules.py for what HTTPS costs, and for connections that are used again."""
+from __future__ import annotations
+
+import contextlib
+import itertools
+import pathlib
+import socket
+import tempfile
+import urllib.parse
+
+from servers import Compact, Server, TlsServer, balancer, problem
+from tenants import tenants
+
+
+def hang_up(server: Server) -> None:
+    for connection in server.connections:
+        with contextlib.suppress(OSError):  # It is closed already.
+            connection.shutdown(socket.SHUT_RDWR)
+
+
+class Connections:
+    def tls_server(self, name: str = "127.0.0.1") -> TlsServer:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        return TlsServer(pathlib.Path(directory.name, "tls"), name)
+
+    def open_trusting(self, trusted: TlsServer, server: Server, **options: float) -> None:
+        self.assertEqual(self.ask(f"trust {urllib.parse.quote(str(trusted.authority))}"), "ok")
+        self.open(server, **options)
+
+    def open_through_tls(self, node: Server) -> TlsServer:
+        proxy = self.tls_server()
+        proxy.nodes = itertools.repeat(node)
+        self.open_trusting(proxy, proxy)
+        return proxy
+
+    def test_compact_numbers_share_a_tls_connection_and_none_is_lost_when_the_server_closes_it(self) -> None:
+        node = Compact()
+        self.open_through_tls(node)
+        self.assertEqual(self.ask("runs 20"), "1-20")
+        self.assertLess(len(node.connections), 10)
+        hang_up(node)
+        self.assertEqual(self.ask("runs 2"), "21-22")
+
+
+class OwnPool:
+    """For languages in which the client can close idle connections. Java's HttpClient can't."""
+
+    def test_behind_one_address_one_failure_ends_all_idle_connections_to_its_node(self) -> None:
+        freeze = self.freeze()
+        node = Compact(freeze)
+        proxy = self.open_through_tls(node)
+        self.ask(f"start {tenants(4)}")
+        self.wait_for(lambda: len(node.asked) == 4)
+        freeze.set()
+        self.ask("join")
+        node.fault, proxy.nodes = lambda _: problem(401, "unauthorized")(1), itertools.repeat(Compact())
+        self.assertEqual(self.ask("each next"), "1")
+        self.assertLessEqual(node.asked.count("next"), 1)
+
+
+class PythonConnections:
+    def test_the_authorities_of_the_system_are_loaded_once(self) -> None:
+        node, proxy = Compact(), self.tls_server()
+        proxy.nodes = itertools.repeat(node)
+        with self.another_program(SSL_CERT_FILE=str(proxy.authority)):
+            self.open(proxy)
+            self.assertEqual(self.ask("each a"), "1")
+            proxy.authority.unlink()
+            hang_up(node)
+            self.assertEqual(self.ask("each a,b"), "2 1")
+
+    def test_a_forked_child_opens_its_own_connection(self) -> None:
+        first, later = Compact(), Compact()
+        later.issued["orders"] = 100
+        self.open(balancer(first, later, later))
+        self.assertEqual(self.ask("runs 1"), "1-1")
+        _, child = map(int, self.ask("fork 1").split())
+        self.assertGreater(child, 100)
+        self.assertLessEqual(len(first.asked), 3)  # the parent's: for a range, and for two numbers
