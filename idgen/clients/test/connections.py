@@ -38,6 +38,7 @@ class Connections:
         node = Compact()
         self.open_through_tls(node)
         self.assertEqual(self.ask("runs 20"), "1-20")
+        self.assertEqual(self.ask(f"each {tenants(10)}").split(), ["1"] * 10)
         self.assertLess(len(node.connections), 10)
         hang_up(node)
         self.assertEqual(self.ask("runs 2"), "21-22")

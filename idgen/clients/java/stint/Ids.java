@@ -232,7 +232,7 @@ public final class Ids implements AutoCloseable {
   }
 
   /**
-   * Reads an answer. Unless it has IDs, this closes the connection, so that a load balancer can choose another node.
+   * Reads an answer. After a failure, this closes the connection, so that a load balancer can choose another node.
    * HttpClient has only one way to do that: to cancel the body before it has reported its end.
    */
   private static final class Reader implements Flow.Subscriber<List<ByteBuffer>> {
@@ -240,7 +240,7 @@ public final class Ids implements AutoCloseable {
     private final HttpResponse.ResponseInfo head;
     private final CompletableFuture<Answer> answer;
     private Flow.Subscription subscription;
-    private boolean hasIds;
+    private boolean keepsConnection;
     private int first; // the first byte that isn't white space, or 0
     private int last;
 
@@ -265,10 +265,12 @@ public final class Ids implements AutoCloseable {
       }
       for (ByteBuffer buffer : buffers) add(buffer);
       boolean isUnfinished = first == 0 || first == '{' && last != '}';
-      if (hasIds || isUnfinished) return;
+      if (keepsConnection || isUnfinished) return;
       String text = bytes.toString(StandardCharsets.UTF_8);
-      hasIds = head.statusCode() == 200 && (text.contains("\"ranges\"") || text.contains("\"ids\""));
-      if (!hasIds) hangUp();
+      boolean hasIds = head.statusCode() == 200 && (text.contains("\"ranges\"") || text.contains("\"ids\""));
+      // Each compact namespace begins with this refusal, which would otherwise cost a handshake.
+      keepsConnection = hasIds || head.statusCode() == 409 && text.contains("ids-not-reservable");
+      if (!keepsConnection) hangUp();
     }
 
     private void add(ByteBuffer buffer) {
