@@ -54,6 +54,7 @@ x-allocator: &allocator
     <<: *cluster-environment
     STINT_CLUSTER__LISTEN: 0.0.0.0:7101
     STINT_CLUSTER__DATA_DIR: /var/lib/stint
+    STINT_CLUSTER__ORDERED_WINDOW:
   healthcheck: &healthcheck
     test: [CMD, stint, healthcheck]
     interval: 5s

@@ -119,6 +119,7 @@ allocators:
   storage:
     className: ""
     size: 2Gi
+  # Any other settings, such as STINT_CLUSTER__ORDERED_WINDOW: 10000 for faster ordered IDs.
   settings: {}
   # There is no limit for the CPU, because a throttled allocator sends its heartbeats too late.
   resources:

@@ -13,7 +13,7 @@ use stint_idgen::allocator::{AuditRecord, Command, IdOrigin, Reply, Stamped, Sta
 
 use super::codec::{EntryRecord, LogIdRecord, decode_record, encode_record};
 use super::message::{Appended, Candidacy, Message, SnapshotRequest};
-use super::rpc::{Hello, Incarnation, JoinRequest, OriginRequest};
+use super::rpc::{Hello, Incarnation, JoinRequest, OriginRequest, batch};
 use super::types::{Member, NodeId, TypeConfig};
 use crate::ports::coordination::{ClusterStatus, GroupExport, MemberChange, NamespaceReport};
 
@@ -35,6 +35,7 @@ pub fn decode_rpc(bytes: &[u8]) {
     check_round_trip(bytes, Command::decode, Command::encode);
     check_round_trip(bytes, Stamped::decode, Stamped::encode);
     check_round_trip(bytes, Reply::decode, Reply::encode);
+    check_round_trip(bytes, batch::decode_commands, |commands| batch::encode(commands, Command::encode).into());
     sealed::<EntryRecord>(bytes);
     sealed::<LogIdRecord>(bytes);
     sealed::<BTreeMap<NodeId, Member>>(bytes);

@@ -1,7 +1,7 @@
 //! One member of the allocators' group: its log, its state, its Raft instance, and the commands that it receives.
 //!
-//! Guarantees: a command is answered only after it was committed and applied. Every command carries a timestamp from
-//! the leader of the term in which it is appended.
+//! Guarantees: a command is answered only after it was committed and applied, or with IDs that were. Every command
+//! carries a timestamp from the leader of the term in which it is appended.
 
 mod hand_over;
 mod leader;
@@ -14,6 +14,7 @@ mod rollback;
 mod stamps;
 mod status;
 mod survey;
+mod takes;
 mod upkeep;
 mod versions;
 mod watch;
@@ -51,7 +52,7 @@ use super::network::{Peers, RaftNetwork};
 pub use super::options::GroupOptions;
 use super::rpc::{CHANGE_TIMEOUT, Standing, path};
 use super::state_machine::{Raft, StateMachine};
-use super::trail::Position;
+use super::trail::Progress;
 use super::types::{LogId, Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
 use crate::ports::clock::Clock;
@@ -335,29 +336,29 @@ impl Group {
         Ok(self.proposer.propose(command).await?)
     }
 
-    /// Commits a command as the leader, and also returns the last applied entry. `seen` is the last log entry that the
-    /// calling node knows. If a rollback has lost that entry, IDs are skipped first.
+    /// Commits a command as the leader, and also returns the leader's progress. `seen` is the progress that the calling
+    /// node knows. If a rollback has undone it, IDs are skipped first.
     pub(crate) async fn propose_after(
         &self,
-        seen: Option<Position>,
+        seen: Option<Progress>,
         command: Command,
-    ) -> Result<(Reply, Option<Position>), CoordinationError> {
+    ) -> Result<(Reply, Option<Progress>), CoordinationError> {
         // Any error here means "unavailable", never "outcome unknown": the node's own command wasn't proposed yet.
         self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
-        Ok((self.propose(command).await?, self.state.trail().last()))
+        Ok((self.propose(command).await?, self.progress()))
     }
 
     /// Like [`Self::propose_after`], but forwards the command if another member leads.
     pub(crate) async fn submit_after(
         &self,
-        seen: Option<Position>,
+        seen: Option<Progress>,
         command: Command,
-    ) -> Result<(Reply, Option<Position>), CoordinationError> {
+    ) -> Result<(Reply, Option<Progress>), CoordinationError> {
         let asked = self.ask_leader(path::SUBMIT, seen, command.encode(), self.proposer.submit_timeout).await;
         let Some(answer) = asked.transpose()? else { return self.propose_after(seen, command).await };
         let reply = Reply::decode(answer.body());
         let reply = reply.map_err(|error| CoordinationError::OutcomeUnknown { source: Box::new(error) })?;
-        Ok((reply, Position::of_headers(answer.headers())))
+        Ok((reply, Progress::of_headers(answer.headers())))
     }
 
     /// The Unix millisecond that a majority of the voters' clocks has reached, or the local time if that is unknown.

@@ -1,6 +1,8 @@
 //! Calls other members: Raft's own calls, what only the leader can answer, and what the founding and joining of a
 //! cluster needs.
 
+mod heartbeats;
+
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
@@ -21,6 +23,7 @@ use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
+use self::heartbeats::Heartbeats;
 use super::channel::{CallError, Channel};
 use super::elections::Elections;
 use super::message::{Appended, Candidacy, Message, SnapshotRequest};
@@ -55,6 +58,7 @@ struct Shared {
     refusals: Mutex<BTreeMap<NodeId, String>>,
     /// For each member: the last term in which it acknowledged entries to this leader, and the last acknowledged entry.
     confirmed: Mutex<BTreeMap<NodeId, (u64, Option<LogId>)>>,
+    heartbeats: Mutex<Heartbeats>,
 }
 
 /// The connection to one member.
@@ -93,12 +97,16 @@ impl Peers {
 
     /// Connects to members with `dialer`, and calls them as `caller`.
     pub(crate) fn new(dialer: Arc<dyn Dial>, connections: Connections, caller: Caller) -> Self {
-        let (channels, refusals) = (Mutex::default(), Mutex::default());
-        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed: Mutex::default() }))
+        let (channels, refusals, confirmed, heartbeats) = Default::default();
+        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed, heartbeats }))
     }
 
     pub(crate) fn round_trip(&self) -> RoundTrip {
         self.0.connections.round_trip
+    }
+
+    pub(crate) fn heartbeats(&self) -> &Mutex<Heartbeats> {
+        &self.0.heartbeats
     }
 
     /// The connection to a member.
@@ -235,8 +243,13 @@ impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
         if self.to.has_confirmed(&request) {
             put(&mut headers, CONFIRMED, "1");
         }
-        let appended: Appended =
-            decoded(self.to.call_with(path::APPEND, headers, request.encode(), RAFT_TIMEOUT).await)?;
+        let heartbeats = self.to.peers.heartbeats();
+        let round = request.entries.is_empty().then(|| heartbeats.lock().round);
+        let answer = self.to.call_with(path::APPEND, headers, request.encode(), RAFT_TIMEOUT).await;
+        if let Some(pause) = round.and_then(|round| heartbeats.lock().pause(self.to.node_id, round, answer.is_ok())) {
+            tokio::time::sleep(pause).await;
+        }
+        let appended: Appended = decoded(answer)?;
         let result = appended.result_of(&request);
         let result = result.ok_or_else(|| NetworkError::from_string("the answer doesn't fit the request"))?;
         self.to.note_result(request.vote.leader_id.term, &result);

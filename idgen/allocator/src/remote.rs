@@ -7,6 +7,7 @@
 
 mod admission;
 mod attempts;
+mod batches;
 mod error;
 mod roster;
 
@@ -35,7 +36,7 @@ use super::rpc::{
     CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, Hello, LEADER, OriginRequest, RefusalKind, StatusExtras, TIMELINE,
     VOTERS, path,
 };
-use super::trail::Position;
+use super::trail::Progress;
 use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, Listed,
@@ -74,8 +75,8 @@ pub struct RemoteOptions {
 #[derive(Debug)]
 pub struct RemoteAllocator {
     roster: Mutex<Roster>,
-    /// The last log entry that a leader has reported. It is sent with calls, so that the group can detect a rollback.
-    seen: Mutex<Option<Position>>,
+    /// The progress that a leader has last reported. It is sent with calls, so that the group can detect a rollback.
+    seen: Mutex<Option<Progress>>,
     secret: Option<ClusterSecret>,
     cluster_id: OnceLock<Arc<str>>,
     /// The highest Postgres timeline (failover epoch) that any allocator has reported.
@@ -86,6 +87,8 @@ pub struct RemoteAllocator {
     prepared: OnceCell<()>,
     /// The result of the last check by [`RemoteAllocator::watch`].
     availability: Mutex<Result<(), String>>,
+    /// When a member last turned out to be too old for several commands in one call.
+    batch_refused: Mutex<Option<Instant>>,
     is_rejected: AtomicBool,
     /// Whether the allocators accept this newly started node: see [`Availability::admission`].
     admission: Mutex<Result<(), String>>,
@@ -108,6 +111,7 @@ impl RemoteAllocator {
             prepared: OnceCell::new(),
             round_trip: connections.round_trip,
             availability: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
+            batch_refused: Mutex::new(None),
             is_rejected: AtomicBool::new(false),
             admission: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
         }
@@ -186,9 +190,9 @@ impl RemoteAllocator {
         Caller { secret: self.secret.clone(), cluster_id: self.cluster_id.get().cloned(), member: None }.headers(None)
     }
 
-    /// Checks that an answer is from the known cluster, and records the timeline, log position, voters and leader from
-    /// its headers. `sent` is the log position that the call carried.
-    fn accept(&self, from: &Channel, sent: Option<Position>, answer: Response<Bytes>) -> Result<Bytes, RemoteError> {
+    /// Checks that an answer is from the known cluster, and records the timeline, progress, voters and leader from
+    /// its headers. `sent` is the progress that the call carried.
+    fn accept(&self, from: &Channel, sent: Option<Progress>, answer: Response<Bytes>) -> Result<Bytes, RemoteError> {
         let header = |name: &'static str| answer.headers().get(name).and_then(|value| value.to_str().ok());
         if let Some(found) = header(CLUSTER) {
             let expected = self.cluster_id.get_or_init(|| found.into());
@@ -199,11 +203,11 @@ impl RemoteAllocator {
         if let Some(timeline) = header(TIMELINE).and_then(|timeline| timeline.parse().ok()) {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
         }
-        if let position @ Some(_) = Position::of_headers(answer.headers()) {
-            // Adopt the leader's log position even if it is below the position that this call sent: the leader has then
+        if let progress @ Some(_) = Progress::of_headers(answer.headers()) {
+            // Adopt the leader's progress even if it is below the progress that this call sent: the leader has then
             // already handled the rollback.
             let mut seen = self.seen.lock();
-            *seen = if *seen == sent { position } else { position.max(*seen) };
+            *seen = if *seen == sent { progress } else { progress.max(*seen) };
         }
         let mut roster = self.roster.lock();
         if let Some(voters) = header(VOTERS) {
@@ -226,9 +230,13 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
-        let retry = if matches!(command, Command::TakeCompact { .. }) { Retry::AfterFailover } else { Retry::Soon };
-        let answer = self.ask_with(retry, path::SUBMIT, command.encode().into(), self.patience).await?;
+        let answer = self.ask_with(Retry::of(&command), path::SUBMIT, command.encode().into(), self.patience).await?;
         Reply::decode(&answer).map_err(unreadable)
+    }
+
+    async fn submit_all(&self, commands: Vec<Command>) -> Vec<Result<Reply, CoordinationError>> {
+        let calls = batches::split(&commands).into_iter().map(|batch| self.submit_batch(batch));
+        join_all(calls).await.into_iter().flatten().collect()
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {

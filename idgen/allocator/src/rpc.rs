@@ -1,6 +1,7 @@
 //! What processes send each other: the paths, headers and bodies of the calls, and their refusals. `message.rs` has the
 //! bodies of Raft's own calls. Each call is one HTTP/2 request with one answer.
 
+pub(crate) mod batch;
 mod caller;
 mod refusal;
 
@@ -30,6 +31,7 @@ pub(crate) mod path {
     pub(crate) const HELLO: &str = "/member/hello";
     pub(crate) const JOIN: &str = "/member/join";
     pub(crate) const SUBMIT: &str = "/allocator/submit";
+    pub(crate) const TAKE: &str = "/allocator/take";
     pub(crate) const LEADER: &str = "/allocator/leader";
     pub(crate) const STATUS: &str = "/allocator/status";
     pub(crate) const MEMBERS: &str = "/allocator/members";
@@ -40,6 +42,11 @@ pub(crate) mod path {
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";
     pub(crate) const PATTERN: &str = "/allocator/pattern";
     pub(crate) const EXPORT: &str = "/allocator/export";
+
+    /// Whether the call carries commands for the log.
+    pub(crate) fn has_commands(path: &str) -> bool {
+        matches!(path, SUBMIT | TAKE)
+    }
 }
 
 /// The largest command or question, in bytes.

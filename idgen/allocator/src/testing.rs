@@ -197,3 +197,25 @@ pub(super) fn granted(reply: Reply) -> Grant {
         other => panic!("expected a grant, got {other:?}"),
     }
 }
+
+pub(super) fn orders() -> NamespaceName {
+    "orders".parse().unwrap()
+}
+
+pub(super) const ORDERS: NamespaceSpec = NamespaceSpec::contiguous(1, 1 << 60, 1 << 20);
+
+pub(super) fn create_orders() -> Command {
+    Command::CreateOrderedNamespace { name: orders(), spec: ORDERS }
+}
+
+pub(super) fn take(count: u64) -> Command {
+    Command::Take { namespace: orders(), count }
+}
+
+/// The first ID of a reply to [`take`].
+pub(super) fn first(reply: &Reply) -> u64 {
+    match reply {
+        Reply::Taken(range) => range.start(),
+        other => panic!("expected IDs, got {other:?}"),
+    }
+}

@@ -12,8 +12,7 @@ use stint_idgen::allocator::State;
 
 use crate::types::LogId;
 
-/// The header with a log position. In an answer, it is the leader's last applied entry. In a node's call, it is the
-/// last position that the node has received.
+/// The header with the leader's [`Progress`]. In a node's call, it is the last one that the node has received.
 const POSITION: &str = "stint-position";
 /// How many entries are remembered: half a minute at the highest rate. Nodes call once a second.
 const KEPT: usize = 1 << 16;
@@ -22,11 +21,20 @@ const KEPT: usize = 1 << 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Position {
     index: u64,
-    term: u64,
+    pub(crate) term: u64,
     /// The highest timestamp applied up to this entry, in Unix milliseconds.
     pub(crate) clock_ms: u64,
     last_grant: u64,
     pub(crate) restored_at_ms: u64,
+}
+
+/// How far a leader has come. Nodes send it back, so that the leader notices a rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Progress {
+    /// The last applied entry.
+    pub(crate) position: Position,
+    /// How many commands the leader has answered from its windows in this term. They leave no trace in the log.
+    pub(crate) from_memory: u64,
 }
 
 /// The last applied entries, the oldest first.
@@ -43,18 +51,23 @@ impl Position {
             restored_at_ms: state.restored_at_ms(),
         }
     }
+}
 
-    /// The position in the headers of a call or an answer.
+impl Progress {
+    /// The progress in the headers of a call or an answer. Older versions neither send nor read its last number.
     pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Self> {
         let mut numbers = headers.get(POSITION)?.to_str().ok()?.split('-').map(|number| number.parse().ok());
         let mut next = || numbers.next()?;
-        Some(Self { index: next()?, term: next()?, clock_ms: next()?, last_grant: next()?, restored_at_ms: next()? })
+        let position =
+            Position { index: next()?, term: next()?, clock_ms: next()?, last_grant: next()?, restored_at_ms: next()? };
+        Some(Self { position, from_memory: next().unwrap_or(0) })
     }
 
-    /// Adds a position to the headers, if there is one.
-    pub(crate) fn put_into(position: Option<Self>, headers: &mut HeaderMap) {
-        if let Some(Self { index, term, clock_ms, last_grant, restored_at_ms }) = position {
-            let text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}");
+    /// Adds the progress to the headers, if it is known.
+    pub(crate) fn put_into(progress: Option<Self>, headers: &mut HeaderMap) {
+        if let Some(Self { position, from_memory }) = progress {
+            let Position { index, term, clock_ms, last_grant, restored_at_ms } = position;
+            let text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}-{from_memory}");
             headers.insert(POSITION, text.try_into().expect("digits and hyphens fit into a header"));
         }
     }

@@ -1,16 +1,21 @@
 //! The allocators' group, as the rest of the node uses it.
 
+mod status;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, Export, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, PatternStatus,
-    PoolLease, RecentGrants, Reply, Shape, State, WorkerPools,
+    AuditRecord, Command, Export, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Shape, State, WorkerPools,
 };
 use stint_idgen::scramble::ScrambleKey;
+
+use self::status::left;
+pub use self::status::{Activity, ClusterStatus, MemberStatus, NamespaceStatus};
 
 /// Audit records in the order in which they are committed. An error ends the stream.
 pub type AuditStream = BoxStream<'static, Result<AuditRecord, CoordinationError>>;
@@ -28,11 +33,17 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         0
     }
 
-    /// Replicates and applies a command. `Ok` means that it was committed, even if the reply is [`Reply::Refused`].
+    /// Replicates and applies a command. `Ok` means that it was committed, even if the reply is [`Reply::Refused`]. The
+    /// IDs of a [`Command::Take`] may have been committed in advance.
     ///
     /// # Errors
     /// [`CoordinationError`]. After `OutcomeUnknown`, send the same command again with the same request number.
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError>;
+
+    /// Like [`Self::submit`] for each command, all at the same time. Commands such as [`Command::Take`] share calls.
+    async fn submit_all(&self, commands: Vec<Command>) -> Vec<Result<Reply, CoordinationError>> {
+        join_all(commands.into_iter().map(|command| self.submit(command))).await
+    }
 
     /// The state of the cluster, as known to the member that responds.
     ///
@@ -270,6 +281,16 @@ impl CoordinationError {
         matches!(self, Self::Unavailable { source } if source.source().is_some_and(<dyn std::error::Error>::is::<NoAllocators>))
     }
 
+    /// This error again and again, for all that waited for the same call.
+    #[doc(hidden)]
+    pub fn repeated(self) -> impl Iterator<Item = Self> {
+        let is_unknown = matches!(self, Self::OutcomeUnknown { .. });
+        let (Self::Unavailable { source } | Self::OutcomeUnknown { source }) = self;
+        std::iter::repeat(Arc::<dyn std::error::Error + Send + Sync>::from(source)).map(move |source| {
+            if is_unknown { Self::OutcomeUnknown { source: Box::new(source) } } else { Self::unavailable(source) }
+        })
+    }
+
     #[doc(hidden)]
     pub fn unavailable(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self::Unavailable { source: why.into() }
@@ -390,97 +411,4 @@ impl GroupExport {
     pub const fn new(cluster_id: String, members: Vec<String>, state: Export) -> Self {
         Self { cluster_id, members, state }
     }
-}
-
-/// The state of the cluster, as one member knows it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterStatus {
-    /// The identity of the group, 32 hexadecimal digits.
-    pub cluster_id: String,
-    /// The number of the member that responded.
-    pub node_id: u64,
-    /// The leader, if known.
-    pub leader: Option<u64>,
-    /// The current Raft term.
-    pub term: u64,
-    /// The index of the last entry in the log.
-    pub last_log_index: Option<u64>,
-    /// The index of the last applied entry.
-    pub last_applied_index: Option<u64>,
-    /// The numbers of the voters.
-    pub voters: Vec<u64>,
-    /// All members, sorted by number.
-    pub members: Vec<MemberStatus>,
-    /// The number of leases of the pool `snowflake` that have neither been released nor expired.
-    pub worker_leases: u64,
-    /// The number of violations, such as overlapping grants, found by the audit of the member that responded. Anything
-    /// but 0 is a defect.
-    pub audit_violations: u64,
-    /// The namespaces, sorted by name.
-    pub namespaces: Vec<NamespaceStatus>,
-    /// Recent grants, holders and unresponsive members. It is empty if a member with an older version responds.
-    #[serde(default)]
-    pub activity: Activity,
-}
-
-/// What happened lately in the cluster, as one member knows it. It is only shown to people.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Activity {
-    /// For each member that doesn't answer the leader, the time since its last answer in milliseconds. Only the leader
-    /// knows this.
-    pub silence_ms: BTreeMap<u64, u64>,
-    /// For each namespace, the IDs that were issued from its grants of the last day.
-    pub granted: BTreeMap<NamespaceName, RecentGrants>,
-    /// The processes that hold IDs, at most 100. The one that was seen last comes first.
-    pub holders: Vec<HolderStatus>,
-}
-
-/// A member, as known to the member that responded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberStatus {
-    /// The member's number.
-    pub node_id: u64,
-    /// The address of its RPC listener, `host:port`. It is empty in a group with a single member.
-    pub address: String,
-    /// The identity of its data directory, 32 hexadecimal digits.
-    pub incarnation: String,
-    /// Whether the member is a voter. A learner only receives the data.
-    pub is_voter: bool,
-    /// The last log index known to be on the member's disk. Only the leader knows this for other members, and only
-    /// while they answer and store new entries.
-    pub matched_index: Option<u64>,
-}
-
-/// A namespace, as known to the member that responded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NamespaceStatus {
-    /// The namespace's name.
-    pub name: NamespaceName,
-    /// The namespace's settings.
-    pub spec: NamespaceSpec,
-    /// The lowest counter that can still be granted.
-    pub floor: u64,
-    /// How the namespace's IDs were used.
-    pub totals: NamespaceTotals,
-    /// Whether the namespace's IDs rise in the order of the requests.
-    #[serde(default)]
-    pub ordered: bool,
-}
-
-impl NamespaceStatus {
-    #[doc(hidden)]
-    pub fn of(state: &State, namespace: &stint_idgen::allocator::NamespaceStatus<'_>) -> Self {
-        let stint_idgen::allocator::NamespaceStatus { name, spec, floor, totals } = *namespace;
-        Self { name: name.clone(), spec, floor, totals, ordered: state.is_ordered(name) }
-    }
-
-    /// How many IDs nodes can still receive, within the quota.
-    pub fn left(&self) -> u64 {
-        left(&self.spec, self.floor, self.totals.granted)
-    }
-}
-
-fn left(spec: &NamespaceSpec, floor: u64, granted: u64) -> u64 {
-    let in_quota = spec.quota.map_or(u64::MAX, |quota| quota.saturating_sub(granted));
-    spec.counter_limit().saturating_sub(floor).min(in_quota)
 }

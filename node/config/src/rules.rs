@@ -58,6 +58,7 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("resp.key", resp.key.is_none() && resp.cert.is_some(), &"is missing: TLS needs `cert` and `key`");
     check("cluster.node_id", cluster.node_id == 0, &"must be at least 1");
     check("cluster.round_trip", cluster.round_trip.get().as_millis() > 500, &"must be at most 500ms");
+    check("cluster.ordered_window", cluster.ordered_window > 1_000_000, &"must be at most 1000000");
     check("cluster.data_dir", cluster.data_dir.as_os_str().is_empty(), &"must name a directory");
     for (index, peer) in cluster.peers.iter().enumerate() {
         let is_repeated = cluster.peers[..index].iter().any(|earlier| earlier.node_id == peer.node_id);

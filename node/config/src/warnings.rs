@@ -14,7 +14,7 @@ const POSTGRES_SETTINGS: &str = "database.replica_urls database.pool_size";
 const CLUSTER_SETTINGS: &str = "cluster.allocators cluster.secret cluster.previous_secret cluster.round_trip \
      cluster.id cluster.tls.cert cluster.tls.key cluster.tls.ca";
 /// Settings that are only used by nodes with a data directory.
-const DATA_DIR_SETTINGS: &str = "cluster.node_id cluster.data_dir";
+const DATA_DIR_SETTINGS: &str = "cluster.node_id cluster.data_dir cluster.ordered_window";
 /// Settings that are only used by nodes with a public port.
 const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_proxies http.redirect_status \
      http.drain_delay http.max_body_size http.request_timeout \

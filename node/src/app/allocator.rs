@@ -106,9 +106,11 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let (measured, pools) = (Arc::clone(&member), pool_metrics(&registry));
     background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
     let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
+    let ordered_window = config.cluster.ordered_window;
     background.start_endless("clock metrics", async move {
         let group = measured.joined().await;
         group.use_calendar(period_at);
+        group.use_ordered_window(ordered_window);
         group.report_condition(&gauges).await;
     });
     let (admin_address, front) = match bound {

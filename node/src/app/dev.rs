@@ -172,7 +172,10 @@ async fn open_group(
 ) -> anyhow::Result<Group> {
     let (clock, entropy) = (Arc::clone(&runtime.clock), Arc::clone(&runtime.entropy));
     let options = GroupOptions { restored, metrics: Some(metrics), ..GroupOptions::new(clock, entropy) };
-    Group::open_single(&dir.raft(), config.cluster.node_id, options).await.context("the allocator can't start")
+    let group =
+        Group::open_single(&dir.raft(), config.cluster.node_id, options).await.context("the allocator can't start")?;
+    group.use_ordered_window(config.cluster.ordered_window);
+    Ok(group)
 }
 
 /// Opens the database. If this fails, stops the allocator, so that its log is closed properly.

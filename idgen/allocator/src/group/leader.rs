@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::super::channel::CallError;
 use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
-use crate::trail::Position;
+use crate::trail::Progress;
 
 /// After this time without contact, the leader counts as lost. It is the time of twenty heartbeats.
 pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -65,13 +65,13 @@ impl Group {
     pub(super) async fn ask_leader(
         &self,
         path: &'static str,
-        seen: Option<Position>,
+        seen: Option<Progress>,
         body: Vec<u8>,
         within: Duration,
     ) -> Option<Result<Response<Bytes>, CallError>> {
         let (leader, member) = self.other_leader()?;
         let mut headers = HeaderMap::new();
-        Position::put_into(seen, &mut headers);
+        Progress::put_into(seen, &mut headers);
         let (peer, began) = (self.peers.peer(leader, &member), Instant::now());
         Some(tokio::select! {
             biased;

@@ -1,5 +1,5 @@
 //! Commits the leader's commands in batches: those that arrive while an entry is being committed wait, and share the
-//! next entry.
+//! next entry. A batch whose IDs are all in [`Windows`] needs no entry.
 //!
 //! There is no timer: if no entry is in progress, a command is proposed immediately. Only one entry is in progress at a
 //! time. A second one could be written while the first is replicated, but each would contain half as many commands, and
@@ -11,8 +11,9 @@
 //! would grant more IDs than a restore skips.
 
 mod failure;
+mod queue;
+mod windows;
 
-use std::collections::VecDeque;
 use std::mem;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,10 +21,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::impls::ProgressResponder;
+use openraft::{LinearizerOption, ReadPolicy, ServerState};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, Loss, Pace, Reply, Stamped};
 use tokio::sync::oneshot;
@@ -31,20 +32,17 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 
 use self::failure::{Failure, ProposalError};
+use self::queue::{Answer, Queue, Waiting};
+use self::windows::Windows;
 use super::super::disk::{MemberDisk, STALLED_AFTER};
 use super::super::options::GroupOptions;
-use super::super::rpc::MAX_REQUEST;
 use super::super::state_machine::{Raft, StateMachine};
-use super::super::types::{CommittedLeaderId, MAX_COMMANDS, Proposal};
+use super::super::types::{CommittedLeaderId, Proposal};
 use super::stamps::Stamps;
 use super::survey::Survey;
 use crate::metrics::MemberMetrics;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Condition;
-
-/// The most bytes of commands in an entry. This is the size of the largest single command, so the size limits of
-/// messages also hold for entries with many commands.
-const MAX_BYTES: usize = MAX_REQUEST;
 
 /// Writes commands to the log in batches.
 #[derive(Debug)]
@@ -75,46 +73,9 @@ pub(super) struct Proposer {
     pub(super) stamps: Stamps,
     /// The rate limiter for IDs, and the term of leadership that it belongs to.
     pace: Mutex<Option<(u64, Pace)>>,
+    pub(super) windows: Mutex<Windows>,
     queue: Mutex<Queue>,
     tasks: TaskTracker,
-}
-
-#[derive(Debug, Default)]
-struct Queue {
-    waiting: VecDeque<Waiting>,
-    /// Whether an entry is in progress. Then waiting commands go into the next entry.
-    in_progress: bool,
-    /// The last ticket issued. A ticket identifies a queued command, so that it can be withdrawn.
-    ticket: u64,
-}
-
-/// The result that the caller of a queued command receives.
-type Answer = Result<Reply, Failure>;
-
-#[derive(Debug)]
-struct Waiting {
-    ticket: u64,
-    command: Command,
-    bytes: usize,
-    answer: oneshot::Sender<Answer>,
-}
-
-impl Queue {
-    /// Takes the commands of the next entry out of the queue. If there are none, the task that commits them ends.
-    fn take(&mut self) -> Option<Vec<Waiting>> {
-        self.in_progress = !self.waiting.is_empty();
-        if !self.in_progress {
-            return None;
-        }
-        let mut bytes = 0;
-        let fits = |waiting: &&Waiting| {
-            bytes += waiting.bytes;
-            bytes <= MAX_BYTES
-        };
-        // Every single command fits, because larger ones are refused on arrival.
-        let count = self.waiting.iter().take(MAX_COMMANDS).take_while(fits).count().max(1);
-        Some(self.waiting.drain(..count).collect())
-    }
 }
 
 impl Proposer {
@@ -144,6 +105,7 @@ impl Proposer {
             is_stalled: AtomicBool::new(false),
             stamps: Stamps::new(Arc::clone(&options.clock)),
             pace: Mutex::new(None),
+            windows: Mutex::default(),
             queue: Mutex::default(),
             tasks: TaskTracker::new(),
         }
@@ -151,12 +113,17 @@ impl Proposer {
 
     /// Commits a command and returns the reply to it.
     pub(super) async fn propose(self: &Arc<Self>, command: Command) -> Result<Reply, Failure> {
-        self.propose_until(Instant::now() + self.submit_timeout, command).await
+        self.propose_all(vec![command]).await?.pop().ok_or(Failure::Unknown(ProposalError::NoReply))
     }
 
-    async fn propose_until(self: &Arc<Self>, deadline: Instant, command: Command) -> Result<Reply, Failure> {
+    /// Commits the commands of one call in the same entry.
+    pub(super) async fn propose_all(self: &Arc<Self>, commands: Vec<Command>) -> Answer {
+        self.propose_until(Instant::now() + self.submit_timeout, commands).await
+    }
+
+    async fn propose_until(self: &Arc<Self>, deadline: Instant, commands: Vec<Command>) -> Answer {
         self.check_disk()?;
-        let (ticket, answer) = self.enqueue(command)?;
+        let (ticket, answer) = self.enqueue(commands)?;
         if let Ok(answer) = timeout_at(deadline, answer).await {
             // Every entry answers all its commands, unless the runtime has ended.
             let answer = answer.unwrap_or(Err(Failure::Unknown(ProposalError::Stopped)));
@@ -165,7 +132,7 @@ impl Proposer {
             }
             return answer;
         }
-        let waits = self.withdraw(ticket);
+        let waits = self.queue.lock().withdraw(ticket);
         let error = ProposalError::Deadline(self.submit_timeout);
         if !self.is_late.swap(true, Ordering::Relaxed) {
             tracing::warn!(%error, proposed = !waits, "a command was not committed in time");
@@ -196,18 +163,18 @@ impl Proposer {
         if is_stalled { Err(Failure::NotAppended(ProposalError::Stalled(waiting))) } else { Ok(()) }
     }
 
-    /// Puts a command into the queue. If no entry is in progress, starts committing immediately. Returns a ticket, with
-    /// which the command can be withdrawn.
+    /// Puts commands into the queue. If no entry is in progress, starts committing immediately. Returns a ticket, with
+    /// which they can be withdrawn.
     #[expect(clippy::disallowed_methods, reason = "the task ends with the queue or its deadline, and is tracked here")]
-    fn enqueue(self: &Arc<Self>, command: Command) -> Result<(u64, oneshot::Receiver<Answer>), Failure> {
+    fn enqueue(self: &Arc<Self>, commands: Vec<Command>) -> Result<(u64, oneshot::Receiver<Answer>), Failure> {
         // A member that doesn't lead refuses the command immediately.
         self.check_leading()?;
-        let bytes = command.encode().len();
+        let bytes = commands.iter().map(|command| command.encode().len()).sum();
         let (answer, receiver) = oneshot::channel();
         let mut queue = self.queue.lock();
         queue.ticket += 1;
         let ticket = queue.ticket;
-        queue.waiting.push_back(Waiting { ticket, command, bytes, answer });
+        queue.waiting.push_back(Waiting { ticket, commands, bytes, answer });
         if !mem::replace(&mut queue.in_progress, true) {
             drop(queue);
             tokio::spawn(self.tasks.track_future(Arc::clone(self).commit_queue()));
@@ -215,18 +182,14 @@ impl Proposer {
         Ok((ticket, receiver))
     }
 
-    /// Removes a command from the queue. Returns `false` if it was already proposed.
-    fn withdraw(&self, ticket: u64) -> bool {
-        let mut queue = self.queue.lock();
-        let place = queue.waiting.iter().position(|waiting| waiting.ticket == ticket);
-        place.is_some_and(|place| queue.waiting.remove(place).is_some())
-    }
-
     /// Commits the waiting commands, entry by entry, until none is left.
     async fn commit_queue(self: Arc<Self>) {
         while let Some(taken) = self.take() {
-            let (commands, answers): (Vec<_>, Vec<_>) =
-                taken.into_iter().map(|waiting| (waiting.command, waiting.answer)).unzip();
+            let (mut commands, mut callers) = (Vec::new(), Vec::new());
+            for waiting in taken {
+                callers.push((waiting.answer, waiting.commands.len()));
+                commands.extend(waiting.commands);
+            }
             // Catch a panic, so that later commands don't wait forever.
             let committing = AssertUnwindSafe(self.commit(commands)).catch_unwind();
             let committed = timeout(self.submit_timeout, committing).await;
@@ -237,8 +200,13 @@ impl Proposer {
             };
             // A caller that has given up needs no answer.
             match committed {
-                Ok(replies) => answers.into_iter().zip(replies).for_each(|(to, reply)| drop(to.send(Ok(reply)))),
-                Err(failure) => answer_all(answers, &failure),
+                Ok(replies) => {
+                    let mut replies = replies.into_iter();
+                    for (caller, count) in callers {
+                        drop(caller.send(Ok(replies.by_ref().take(count).collect())));
+                    }
+                }
+                Err(failure) => answer_all(callers.into_iter().map(|(caller, _)| caller), &failure),
             }
         }
     }
@@ -255,17 +223,41 @@ impl Proposer {
         }
         if self.must_restore() {
             let skip = self.skip_for(Loss::Copy).await;
-            self.append(self.stamp(false)?, vec![skip]).await?;
+            self.skip(skip).await?;
             tracing::warn!("the allocator's data is a restored copy: IDs and codes skip far ahead");
         } else if self.may_lack_grants() {
-            self.append(self.stamp(false)?, vec![Command::SkipAhead { restored: false }]).await?;
+            self.skip(Command::SkipAhead { restored: false }).await?;
         }
         let (term, at_ms) = self.stamp(commands.contains(&Command::ResetTime))?;
         self.guard_creations(&mut commands);
+        let plan = self.state.read(|replica| self.windows.lock().plan(term, &replica.state, &mut commands));
         let held_back = self.hold_back(term, &mut commands);
+        // An entry that is committed in this term confirms the leadership too.
+        if commands.is_empty() && plan.needs_confirmation() {
+            self.confirm(term).await?;
+        }
         let replies = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
         let mut replies = replies.into_iter();
-        Ok(held_back.into_iter().filter_map(|reply| reply.or_else(|| replies.next())).collect())
+        let replies = held_back.into_iter().filter_map(|reply| reply.or_else(|| replies.next()));
+        Ok(self.windows.lock().answer(&plan, replies))
+    }
+
+    /// Commits a command that skips IDs, as an entry of its own.
+    async fn skip(&self, command: Command) -> Answer {
+        self.windows.lock().close_all();
+        self.append(self.stamp(false)?, vec![command]).await
+    }
+
+    /// Proves that no later leader had answered anybody when this call began: a majority of the voters answers new
+    /// heartbeats in `term`. [`Self::leading`] can't prove that, because a leader learns late that it was replaced.
+    async fn confirm(&self, term: u64) -> Result<(), Failure> {
+        let members = self.raft.metrics().borrow_watched().membership_config.clone();
+        self.survey.peers.heartbeats().lock().begin_round(members.voter_ids().count(), members.nodes().count());
+        let new_round = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(self.submit_timeout);
+        match self.raft.ensure_linearizable(new_round).await {
+            Ok(read) if read.committed_leader_id().term == term => Ok(()),
+            _ => Err(Failure::NotAppended(ProposalError::Unconfirmed)),
+        }
     }
 
     /// After a loss of log entries, rewrites commands that create namespaces as [`Command::Create`], even if an older

@@ -9,7 +9,7 @@ use stint_idgen::allocator::Loss;
 use super::survey::Answers;
 use super::{Group, NO_CHANGE};
 use crate::ports::coordination::CoordinationError;
-use crate::trail::Position;
+use crate::trail::{Position, Progress};
 use crate::types::NodeId;
 
 /// Why a member must not take part any more.
@@ -25,9 +25,15 @@ pub(crate) struct OtherHistory {
 
 impl Group {
     /// As the leader, checks that the log still has the entry that a node has `seen`. If a rollback has lost it, skips
-    /// all IDs that the lost entries may have granted.
-    pub(crate) async fn catch_up_with(&self, seen: Option<Position>) -> Result<(), CoordinationError> {
-        let Some(seen) = seen.filter(|seen| self.lost_since_ms(*seen).is_some()) else { return Ok(()) };
+    /// all IDs that the lost entries may have granted. If it has only lost answers from memory, closes the windows.
+    pub(crate) async fn catch_up_with(&self, seen: Option<Progress>) -> Result<(), CoordinationError> {
+        let Some(Progress { position: seen, from_memory }) = seen else { return Ok(()) };
+        if self.proposer.windows.lock().notice_rollback(seen.term, from_memory) {
+            tracing::error!("a node has got ordered IDs that this leader has forgotten: its machine was rolled back");
+        }
+        if self.lost_since_ms(seen).is_none() {
+            return Ok(());
+        }
         let mut skipped_to_ms = self.skipped_to_ms.lock().await;
         // Confirm leadership with a no-op first: a deposed leader also lacks entries, but can't commit.
         self.propose(NO_CHANGE).await?;
@@ -63,9 +69,10 @@ impl Group {
         Ok(())
     }
 
-    /// The last applied entry, if this member leads.
-    pub(crate) fn position(&self) -> Option<Position> {
-        self.leading().and_then(|_| self.state.trail().last())
+    /// How far this member has come as the leader.
+    pub(super) fn progress(&self) -> Option<Progress> {
+        let position = self.state.trail().last()?;
+        Some(Progress { position, from_memory: self.proposer.windows.lock().answered_in(position.term) })
     }
 
     /// If the log lacks the entry that a node has `seen`: the time from which entries are lost. `None` if a later

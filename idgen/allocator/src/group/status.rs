@@ -19,7 +19,7 @@ use super::leader::{CONTACT_TIMEOUT, silence};
 use crate::ports::coordination::{
     Activity, Availability, ClusterStatus, Condition, Listed, MemberStatus, NamespaceReport, NamespaceStatus,
 };
-use crate::trail::Position;
+use crate::trail::Progress;
 
 /// How long the leader may take to answer. Nodes wait for 500 ms before they ask another member.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(300);
@@ -41,21 +41,21 @@ struct Answer {
 }
 
 impl Group {
-    /// The current leader and its last applied entry. A follower asks the leader, because only the leader knows whether
+    /// The current leader and its progress. A follower asks the leader, because only the leader knows whether
     /// a majority follows it. The leader also checks the entry that the node has `seen` for a rollback.
-    pub(crate) async fn confirmed_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
+    pub(crate) async fn confirmed_leader(&self, seen: Option<Progress>) -> (Option<NodeId>, Option<Progress>) {
         if let Some(Ok(answer)) = self.ask_leader(path::LEADER, seen, Vec::new(), self.scaled(LEADER_TIMEOUT)).await
             && let Ok(leader) = decode_record(answer.body())
         {
-            return (leader, Position::of_headers(answer.headers()));
+            return (leader, Progress::of_headers(answer.headers()));
         }
         self.own_leader(seen).await
     }
 
     /// Like [`Self::confirmed_leader`], but answers without asking another member.
-    pub(crate) async fn own_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
+    pub(crate) async fn own_leader(&self, seen: Option<Progress>) -> (Option<NodeId>, Option<Progress>) {
         let has_caught_up = self.catch_up_with(seen).await.is_ok();
-        (self.working_leader(), self.position().filter(|_| has_caught_up))
+        (self.working_leader(), self.progress().filter(|_| has_caught_up && self.leading().is_some()))
     }
 
     /// The current leader. `None` if this member leads but its commits are stuck, or if it can't call the leader.

@@ -1,8 +1,10 @@
 //! Members that communicate over TCP on this machine, each with a log on a real disk.
 
+mod batches;
 mod cluster;
 mod questions;
 mod silence;
+mod windows;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

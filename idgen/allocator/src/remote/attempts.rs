@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http::Response;
+use stint_idgen::allocator::Command;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::{NoAnswer, RemoteError, more_informative};
@@ -19,13 +20,13 @@ use crate::codec::decode_record;
 use crate::ports::coordination::NoAllocators;
 use crate::ports::error_chain::Chain;
 use crate::rpc::{LEADERLESS, RefusalKind, path};
-use crate::trail::Position;
+use crate::trail::Progress;
 
 /// The timeout of a call to one member. It is extended while the member confirms that it has a leader.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The calls that older members don't know. If a member answers 404, the caller uses a fallback instead of trying the
 /// next member.
-const NEWER_CALLS: [&str; 3] = [path::NAMESPACE, path::PATTERN, path::POOLS];
+const NEWER_CALLS: [&str; 4] = [path::NAMESPACE, path::PATTERN, path::POOLS, path::TAKE];
 
 /// If a member reports an unknown outcome after this time, the cause is a slow commit: a failover would be faster.
 const SLOW_COMMIT: Duration = Duration::from_secs(2);
@@ -37,6 +38,12 @@ pub(super) enum Retry {
     Soon,
     /// Retry only if another member has a leader by then. While the whole group is slow, a retry would only waste IDs.
     AfterFailover,
+}
+
+impl Retry {
+    pub(super) const fn of(command: &Command) -> Self {
+        if matches!(command, Command::TakeCompact { .. }) { Self::AfterFailover } else { Self::Soon }
+    }
 }
 
 impl RemoteAllocator {
@@ -81,8 +88,8 @@ impl RemoteAllocator {
                     }
                     Err(error) => {
                         tracing::debug!(error = %Chain(&error), "asking another allocator");
-                        // Only `SUBMIT` can have an effect. The other calls are read-only.
-                        may_have_worked |= path == path::SUBMIT && !error.is_without_effect();
+                        // Only commands can have an effect. The other calls are read-only.
+                        may_have_worked |= path::has_commands(path) && !error.is_without_effect();
                         all_misconfigured &= error.refusal().is_some_and(RefusalKind::is_about_identity);
                         best_error = Some(more_informative(best_error, error));
                     }
@@ -113,13 +120,13 @@ impl RemoteAllocator {
         &self,
         channel: &Channel,
         path: &'static str,
-        seen: Option<Position>,
+        seen: Option<Progress>,
         body: Bytes,
         (retry, deadline): (Retry, Instant),
     ) -> Result<Response<Bytes>, CallError> {
         let (began, shortest) = (Instant::now(), self.round_trip.scale(ATTEMPT_TIMEOUT));
         let mut headers = self.headers();
-        Position::put_into(seen, &mut headers);
+        Progress::put_into(seen, &mut headers);
         let hopeless = async {
             sleep(shortest / 2).await;
             while Box::pin(self.is_worth_waiting(channel, retry, shortest / 2)).await {

@@ -29,7 +29,7 @@ use crate::admin_log::is_administrative;
 use crate::ports::coordination::{Allocator, CoordinationError, Listed, MemberChange};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
-use crate::trail::Position;
+use crate::trail::Progress;
 
 /// The largest message between members except snapshots, in bytes: 300 entries, each with a command of the largest
 /// size.
@@ -101,18 +101,25 @@ async fn answer_if_allowed(
         return Ok(Response::new(Full::new(answer_member(group, path, headers, body).await?)));
     }
     // A call that another member has forwarded is not forwarded again.
-    let (was_passed_on, seen) = (headers.contains_key(SENDER), Position::of_headers(headers));
-    let (answer, position) = match path {
+    let (was_passed_on, seen) = (headers.contains_key(SENDER), Progress::of_headers(headers));
+    let (answer, progress) = match path {
         path::SUBMIT => submit(group, was_passed_on, seen, &body).await?,
+        path::TAKE => {
+            group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
+            let Some(answer) = group.answer_batch(seen, &body, !was_passed_on).await? else {
+                return Ok(with_status(StatusCode::NOT_FOUND, ""));
+            };
+            answer
+        }
         path::LEADER => {
-            let (leader, position) =
+            let (leader, progress) =
                 if was_passed_on { group.own_leader(seen).await } else { group.confirmed_leader(seen).await };
-            (encode_record(&leader).into(), position)
+            (encode_record(&leader).into(), progress)
         }
         _ => (answer_client(group, path, was_passed_on, &body).await?, None),
     };
     let mut response = Response::new(Full::new(answer));
-    Position::put_into(position, response.headers_mut());
+    Progress::put_into(progress, response.headers_mut());
     describe_group(group, path, response.headers_mut());
     Ok(response)
 }
@@ -122,7 +129,7 @@ fn describe_group(group: &Group, path: &str, headers: &mut HeaderMap) {
     put(headers, CLUSTER, &group.cluster().id);
     put(headers, TIMELINE, &group.known_timeline().to_string());
     // Name the leader, so that the client can send its next command there directly.
-    if path == path::SUBMIT
+    if path::has_commands(path)
         && let Some((_, leader)) = group.other_leader()
         && let Ok(address) = HeaderValue::try_from(leader.address)
     {
@@ -134,7 +141,7 @@ fn describe_group(group: &Group, path: &str, headers: &mut HeaderMap) {
     {
         headers.insert(VOTERS, addresses);
     }
-    if path != path::SUBMIT && group.working_leader().is_none() {
+    if !path::has_commands(path) && group.working_leader().is_none() {
         put(headers, LEADERLESS, "1");
     }
 }
@@ -147,6 +154,7 @@ fn max_body(path: &str) -> Option<usize> {
         path::HELLO
         | path::JOIN
         | path::SUBMIT
+        | path::TAKE
         | path::LEADER
         | path::STATUS
         | path::POOLS
@@ -207,16 +215,16 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
     }
 }
 
-/// Commits a command. Returns the reply, and the last applied entry.
+/// Commits a command. Returns the reply, and the leader's progress.
 async fn submit(
     group: &Group,
     was_passed_on: bool,
-    seen: Option<Position>,
+    seen: Option<Progress>,
     body: &[u8],
-) -> Result<(Bytes, Option<Position>), Refusal> {
+) -> Result<(Bytes, Option<Progress>), Refusal> {
     let command = Command::decode(body).map_err(Refusal::unreadable)?;
     group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
-    let (reply, position) = if was_passed_on {
+    let (reply, progress) = if was_passed_on {
         group.propose_after(seen, command).await?
     } else if is_administrative(&command) {
         group.admin_log.record(&command, "requested").await;
@@ -227,7 +235,7 @@ async fn submit(
     } else {
         group.submit_after(seen, command).await?
     };
-    Ok((reply.encode().into(), position))
+    Ok((reply.encode().into(), progress))
 }
 
 /// Answers the other calls of a node or an operator.

@@ -168,7 +168,7 @@ mod tests {
         // On a busy machine, a lookup can be slow.
         let fails = async {
             while resolve_address(&address).await.is_ok() {
-                tokio::task::yield_now().await
+                tokio::task::yield_now().await;
             }
         };
         timeout(Duration::from_secs(10), fails).await.unwrap();

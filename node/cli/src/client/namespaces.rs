@@ -166,6 +166,9 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
     if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
         if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
             console.note("the floor was already higher, and never goes down");
+            if namespace.get("ordered") == Some(&Value::Bool(true)) && namespace.text("kind") == "counter" {
+                console.note("any ID below it may have been issued until now; new IDs begin there");
+            }
         } else if !args.resume && namespace.text("kind") != "periodic" {
             console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
         }

@@ -172,7 +172,8 @@ async fn open(
     if has_room && !source.paused && !source.compact && !is_periodic && (1..=MOST_COUNTED).contains(&uncounted) {
         submit(allocators, update(None)).await?;
         while uncounted > 0 {
-            let (namespace, count) = (name.clone(), uncounted.min(MAX_IDS_AT_ONCE));
+            // The odd part comes first. A leader adds a window to neither its first command nor one of the largest size.
+            let (namespace, count) = (name.clone(), (uncounted - 1) % MAX_IDS_AT_ONCE + 1);
             let take = match source.key {
                 Some(key) => Command::TakeScrambled { namespace, count, fingerprint: key.fingerprint() },
                 None => Command::Take { namespace, count },

@@ -56,6 +56,7 @@ impl Members {
             ("STINT_ADMIN_KEY", key.clone()),
             ("STINT_CLUSTER__PEERS", peers.join(",")),
             ("STINT_CLUSTER__ALLOCATORS", allocators.join(",")),
+            ("STINT_CLUSTER__ORDERED_WINDOW", "10000".to_owned()),
             ("STINT_HTTP__DRAIN_DELAY", "0s".to_owned()),
         ];
         let environment = environment.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();

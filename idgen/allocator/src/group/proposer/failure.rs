@@ -14,6 +14,8 @@ pub(in crate::group) enum ProposalError {
     Deadline(Duration),
     #[error("this member doesn't lead; the leader is {leader:?}")]
     NotLeading { leader: Option<NodeId> },
+    #[error("no majority has confirmed that this member still leads")]
+    Unconfirmed,
     #[error("writing the log failed: {0}")]
     Disk(String),
     #[error("the disk has not answered for {} ms", .0.as_millis())]

@@ -1,0 +1,67 @@
+//! Commands that share a call.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::server::conn::http2::Builder;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use parking_lot::Mutex;
+use stint_idgen::allocator::{Command, Refusal, Reply};
+
+use super::cluster::TestCluster;
+use crate::ports::coordination::Allocator;
+use crate::remote::{RemoteAllocator, RemoteOptions};
+use crate::rpc::path;
+use crate::testing::{create_orders, first, links, orders, take};
+use crate::transport::{Connections, TcpDialer};
+
+#[tokio::test]
+async fn each_command_gets_its_own_reply_through_any_member() {
+    let cluster = TestCluster::found(3).await;
+    cluster.holder().submit(create_orders()).await.unwrap();
+    for node in cluster.nodes() {
+        let mut commands = vec![take(2); 300];
+        commands[1] = Command::Take { namespace: links(), count: 1 };
+        let replies = cluster.holder_through(node.node_id).submit_all(commands).await;
+        let replies: Vec<_> = replies.into_iter().map(Result::unwrap).collect();
+        assert_eq!(replies[1], Reply::Refused(Refusal::UnknownNamespace(links())));
+        assert_eq!((replies.len(), first(&replies[2])), (300, first(&replies[0]) + 2));
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn compact_commands_have_their_own_call_and_an_older_member_gets_one_for_each_command() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (addresses, paths) = (vec![listener.local_addr().unwrap().to_string()], Mutex::new(Vec::new()));
+    let service = hyper::service::service_fn(|call: Request<Incoming>| {
+        paths.lock().push(call.uri().path().to_owned());
+        let response = Response::builder().status(if call.uri().path() == path::SUBMIT { 200 } else { 404 });
+        std::future::ready(Ok::<_, Infallible>(response.body(Full::<Bytes>::from(Reply::Skipped.encode())).unwrap()))
+    });
+    let older_member = async {
+        let stream = TokioIo::new(listener.accept().await.unwrap().0);
+        Builder::new(TokioExecutor::new()).serve_connection(stream, service).await
+    };
+    let options = RemoteOptions { addresses, secret: None, cluster_id: None, patience: Duration::from_secs(30) };
+    let connections = Connections::with_round_trip(Duration::from_secs(1));
+    let node = RemoteAllocator::new(options, &(Arc::new(TcpDialer) as _), &connections);
+    let compact = Command::TakeCompact { namespace: orders(), count: 1 };
+    let asking = async {
+        for _ in 0..2 {
+            let replies = node.submit_all(vec![take(1), take(2), compact.clone(), compact.clone()]).await;
+            assert_eq!(replies.into_iter().flatten().count(), 4);
+        }
+    };
+    tokio::select! {
+        () = asking => {}
+        ended = older_member => panic!("{ended:?}"),
+    }
+    let calls = |path: &str| paths.lock().iter().filter(|called| *called == path).count();
+    assert_eq!([calls(path::TAKE), calls(path::SUBMIT)], [2, 8]);
+}
