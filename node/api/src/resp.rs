@@ -128,7 +128,10 @@ async fn answer(session: &mut Session<'_>, input: &[u8], output: &mut Vec<u8>) -
         match request::parse(&input[used..]) {
             Ok(Some(request)) => {
                 used += request.bytes.len();
-                session.answer(&request, &input[used..], output).await;
+                match session.answer_run(&request, &input[used..], output) {
+                    Some(repeated) => used += repeated,
+                    None => session.answer(&request, &input[used..], output).await,
+                }
             }
             Ok(None) => break,
             Err(reason) => session.close(reason, output),

@@ -7,6 +7,7 @@
 mod direct;
 mod first_use;
 mod holder;
+mod ordered;
 mod pool;
 mod stock;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use holder::Holder;
+use ordered::OrderedIds;
 use parking_lot::RwLock;
 use pool::NamespacePool;
 use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
@@ -65,6 +67,7 @@ struct Context {
     spawn: Arc<dyn Spawn>,
     /// Makes requests that need the allocators fail fast while the allocators are unreachable.
     breaker: Breaker,
+    ordered: OrderedIds,
 }
 
 /// IDs of all namespaces, from the allocators.
@@ -89,6 +92,7 @@ impl RaftIds {
         spawn: Arc<dyn Spawn>,
     ) -> Self {
         let context = Arc::new(Context {
+            ordered: OrderedIds::start(&*spawn),
             allocator,
             fence,
             options,
@@ -241,10 +245,10 @@ impl NamespaceSource for RaftIds {
         Ok(run.inspect(|_| pool.count_issued(count)))
     }
 
-    fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64> {
+    fn issue_reserved(&self, namespace: &NamespaceName, ids: &mut [u64]) -> Option<()> {
         let others = self.others.read();
         let pool = others.get(namespace)?;
-        pool.draw_reserved().inspect(|_| pool.count_issued(1))
+        pool.draw_reserved(ids).inspect(|()| pool.count_issued(ids.len() as u64))
     }
 
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {

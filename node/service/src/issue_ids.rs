@@ -122,13 +122,19 @@ impl IssueIds {
 
     /// Issues one ID if that needs no waiting. Otherwise, it has no effect, and [`Self::increment`] waits or refuses.
     pub fn next_from_memory(&self, sender: &Identity, namespace: &NamespaceName) -> Option<u64> {
-        check(sender, namespace, 1, 1).ok().filter(|()| !namespace.is_snowflake())?;
-        let id = self.issuer.issue_reserved(namespace)?;
-        self.count(sender, namespace, 1);
-        Some(id)
+        let mut id = [0];
+        self.fill_from_memory(sender, namespace, &mut id).map(|()| id[0])
     }
 
-    /// The stride of a namespace, if this node knows that each request for its IDs waits for a commit.
+    /// Like [`Self::next_from_memory`], for all of `ids` or none.
+    pub fn fill_from_memory(&self, sender: &Identity, namespace: &NamespaceName, ids: &mut [u64]) -> Option<()> {
+        check(sender, namespace, 1, 1).ok().filter(|()| !namespace.is_snowflake())?;
+        self.issuer.issue_reserved(namespace, ids)?;
+        self.count(sender, namespace, ids.len() as u64);
+        Some(())
+    }
+
+    /// The stride of a namespace, if this node knows that each request for its IDs waits for the allocators.
     pub fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64> {
         self.issuer.stride_if_ordered(namespace)
     }

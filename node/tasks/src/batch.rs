@@ -2,7 +2,7 @@
 //!
 //! While a batch is in progress, another one starts only if many requests wait. So each request pays only a small part
 //! of the cost of a commit, and a bulk request still keeps several of the database's cores busy. The queue is bounded.
-//! If it is full, a request is refused at once.
+//! If it is full, a request is refused at once, unless it asks to wait.
 
 pub mod batch_size;
 
@@ -128,6 +128,13 @@ impl<I, O> Batcher<I, O> {
         })?;
         Ok(outcome.await.map_err(|_| BatchError::Stopping)??)
     }
+
+    /// Like [`Self::submit`], but waits while the queue is full. Something else must limit the number of callers.
+    pub async fn submit_when_free(&self, item: I) -> Result<O, BatchError> {
+        let (reply, outcome) = oneshot::channel();
+        self.queue.send(Waiting { item, reply }).await.map_err(|_| BatchError::Stopping)?;
+        Ok(outcome.await.map_err(|_| BatchError::Stopping)??)
+    }
 }
 
 async fn run<I, O, W, F>(
@@ -147,7 +154,7 @@ async fn run<I, O, W, F>(
     let (mut expected, mut until) = (0, Instant::now());
     loop {
         let are_many = next.len() >= WORTH_A_BATCH;
-        let are_all = next.len() >= expected || !is_open;
+        let are_all = next.len() >= expected.min(LARGEST_BATCH) || !is_open;
         let can_start = (are_all && in_progress.is_empty()) || (are_many && in_progress.len() < max_concurrent);
         if can_start && !next.is_empty() {
             let begun = (next.len(), Instant::now());

@@ -1,4 +1,4 @@
-//! Batches the `INCR` commands of a Redis pipeline into one Raft commit.
+//! Batches the `INCR` commands of a Redis pipeline into one call to the allocators.
 //!
 //! In an ordered namespace (whose IDs rise across nodes), an increment also fetches the IDs for the increments that are
 //! already in the input buffer. The order still holds: the client has already sent these commands, so their IDs are

@@ -29,6 +29,9 @@ const ROUNDING_LIBRARIES: [&str; 2] = ["node-redis", "ioredis"];
 /// digit's ASCII code before it subtracts 48 (`'0'`).
 const MAX_UNROUNDED: u64 = (1 << 53) - 48;
 
+/// The most equal commands that are answered together.
+const LONGEST_RUN: usize = 64;
+
 /// The services that all Redis connections share. The HTTP API calls the same services.
 #[derive(Debug)]
 pub struct Commands {
@@ -70,6 +73,8 @@ pub(super) struct Session<'a> {
     execution: Option<Execution<'a>>,
     /// Prefetched results for the next commands of the pipeline, in order. `None` for a command that wasn't batched.
     drawn: VecDeque<Option<Drawn>>,
+    /// How many of the next commands belong to a run that couldn't be answered together.
+    singles: usize,
     /// Reused for the namespace of each increment, to save an allocation.
     name_buffer: String,
 }
@@ -86,6 +91,7 @@ impl<'a> Session<'a> {
             transaction: None,
             execution: None,
             drawn: VecDeque::new(),
+            singles: 0,
             name_buffer: String::new(),
         }
     }
@@ -107,6 +113,38 @@ impl<'a> Session<'a> {
     pub(super) fn close(&mut self, reason: &str, output: &mut Vec<u8>) {
         self.is_open = false;
         self.write(Ok(Answer::error("ERR", reason)), output);
+    }
+
+    /// Answers an increment and its repetitions in `following` together, if the node has reserved enough IDs. Then the
+    /// API key, the name and the counters cost as much as for one command. Returns the length of the repetitions.
+    pub(super) fn answer_run(
+        &mut self,
+        request: &Request<'_>,
+        following: &[u8],
+        output: &mut Vec<u8>,
+    ) -> Option<usize> {
+        if self.singles > 0 || self.transaction.is_some() || !self.drawn.is_empty() {
+            self.singles = self.singles.saturating_sub(1);
+            return None;
+        }
+        let same = following.chunks(request.bytes.len()).take_while(|next| *next == request.bytes);
+        self.singles = Some(same.take(LONGEST_RUN - 1).count()).filter(|repetitions| *repetitions > 0)?;
+        let (name, arguments) = request.words.split_first()?;
+        let Ok(Command::OnKeys(OnKeys::Increment(Increment { key, count: 1, form }))) = Command::read(name, arguments)
+        else {
+            return None;
+        };
+        let sender = self.commands.callers.in_memory(self.key?)?;
+        let namespace = namespace_of(key, mem::take(&mut self.name_buffer)).ok()?;
+        let ids = &mut [0; LONGEST_RUN][..=self.singles];
+        self.commands.ids.fill_from_memory(&sender, &namespace, ids)?;
+        self.name_buffer = namespace.into();
+        self.commands.metrics.ok.increment(ids.len() as u64);
+        for id in ids {
+            self.commands.failures.tracker.succeeded(INCREMENTS);
+            self.answer_with(*id, form).write(self.protocol, output);
+        }
+        Some(mem::take(&mut self.singles) * request.bytes.len())
     }
 
     /// Carries out a command or queues it, and adds its answer to `output`.
@@ -255,9 +293,13 @@ impl<'a> Session<'a> {
         };
         self.name_buffer = namespace.into();
         self.commands.failures.tracker.succeeded(INCREMENTS);
+        Ok(self.answer_with(last, form))
+    }
+
+    fn answer_with(&self, id: u64, form: Form) -> Answer {
         // Send an ID as a string if a JavaScript client would round it. Their lossless modes return strings anyway.
-        let as_text = form == Form::Text || (self.rounds && last > MAX_UNROUNDED);
-        Ok(if as_text { Answer::Bytes(last.to_string().into_bytes()) } else { Answer::Number(last) })
+        let as_text = form == Form::Text || (self.rounds && id > MAX_UNROUNDED);
+        if as_text { Answer::Bytes(id.to_string().into_bytes()) } else { Answer::Number(id) }
     }
 
     /// The slow path of an increment, which may wait for the allocators. Returns the highest ID that was drawn.

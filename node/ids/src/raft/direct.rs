@@ -1,31 +1,20 @@
-//! Takes IDs straight from the allocators, without reserving any. Small requests of an ordered namespace are batched
-//! into one command. If the allocators throttle a command, it is retried after the delay that they name.
-//!
-//! **Invariant: if request A was answered before request B began, on any node, A's IDs are lower than B's.** This holds
-//! because a command is sent only after all of its requests have arrived, and takes counters above all counters taken
-//! before.
+//! Takes IDs straight from the allocators, without reserving any. If the allocators throttle a command, it is retried
+//! after the delay that they name.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Command, NamespaceName, Period, Refusal, Reply};
 use stint_model::domain::periods::Periods;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::id_source::IdError;
-use stint_tasks::batch::Batcher;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::Context;
+use super::ordered::MAX_SHARED;
 
-/// Requests for more IDs than this aren't batched. So a full batch stays below the allocators' limit for one command,
-/// and small requests don't wait behind large requests.
-pub(super) const MAX_SHARED: u64 = 100_000;
-/// How long a batch may wait for more requests before it is sent. Each batch costs a commit on all allocators.
-const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 /// The clock skew that is tolerated between this node and the allocators at the start and end of a period, such as a
 /// day.
 const PERIOD_GRACE_MS: u64 = 60_000;
@@ -96,65 +85,31 @@ impl DirectIds {
     /// Takes exactly `count` consecutive counters.
     pub(super) async fn take(&self, count: u64) -> Result<IdRange, IdError> {
         let _guard = if count > MAX_SHARED { Some(self.large_requests.lock().await) } else { None };
-        self.send(count).await
-    }
-
-    /// Takes `count` consecutive counters without queueing behind large requests. Retries while the allocators
-    /// throttle.
-    async fn send(&self, count: u64) -> Result<IdRange, IdError> {
         loop {
-            let command = self.counters.command(self.namespace.clone(), count, &*self.context.clock);
-            match self.context.ask(self.context.allocator.submit(command)).await? {
-                Reply::Taken(range) => return Ok(range),
-                Reply::Wait { ms } => sleep(Duration::from_millis(ms)).await,
-                Reply::Refused(Refusal::OtherPeriod { now_ms })
-                    if self.counters.follow(now_ms, &*self.context.clock) => {}
-                Reply::Refused(refusal) => return Err(IdError::Refused(refusal)),
-                reply => unreachable!("unexpected reply to a request for IDs: {reply:?}"),
+            let reply = self.context.ask(self.context.allocator.submit(self.command(count))).await?;
+            if let Some(range) = self.range_in(reply).await? {
+                return Ok(range);
             }
         }
     }
-}
 
-/// Takes IDs of an ordered namespace with one command for all waiting requests.
-#[derive(Debug)]
-pub(super) struct OrderedIds(Batcher<u64, Result<IdRange, IdError>>);
-
-impl OrderedIds {
-    /// Starts the task that sends the commands.
-    pub(super) fn start(direct: &Arc<DirectIds>) -> Self {
-        let (shared, spawn) = (Arc::clone(direct), &direct.context.spawn);
-        let (requests, worker) = Batcher::gathering(spawn.stopping(), LONGEST_PAUSE, move |counts: Vec<u64>| {
-            let direct = Arc::clone(&shared);
-            async move { Ok(take_together(&direct, counts).await) }
-        });
-        spawn.spawn("ordered IDs", Box::pin(worker));
-        Self(requests)
+    pub(super) const fn is_compact(&self) -> bool {
+        matches!(self.counters, Counters::Compact)
     }
 
-    /// Takes exactly `count` consecutive counters.
-    pub(super) async fn take(&self, count: u64) -> Result<IdRange, IdError> {
-        self.0.submit(count).await.map_err(|error| CoordinationError::Unavailable { source: error.into() })?
+    pub(super) fn command(&self, count: u64) -> Command {
+        self.counters.command(self.namespace.clone(), count, &*self.context.clock)
     }
-}
 
-async fn take_together(direct: &DirectIds, counts: Vec<u64>) -> Vec<Result<IdRange, IdError>> {
-    match direct.send(counts.iter().sum()).await {
-        Ok(all) => {
-            let mut end = all.start();
-            let cut = |count| {
-                end += count;
-                Ok(IdRange::new(end - count, end).expect("a request is for at least one ID"))
-            };
-            counts.into_iter().map(cut).collect()
+    /// The counters in the reply to [`Self::command`]. `None` once it is time to ask again.
+    pub(super) async fn range_in(&self, reply: Reply) -> Result<Option<IdRange>, IdError> {
+        match reply {
+            Reply::Taken(range) => return Ok(Some(range)),
+            Reply::Wait { ms } => sleep(Duration::from_millis(ms)).await,
+            Reply::Refused(Refusal::OtherPeriod { now_ms }) if self.counters.follow(now_ms, &*self.context.clock) => {}
+            Reply::Refused(refusal) => return Err(IdError::Refused(refusal)),
+            reply => unreachable!("unexpected reply to a request for IDs: {reply:?}"),
         }
-        Err(error) if counts.len() == 1 => vec![Err(error)],
-        // Retry the requests separately: what is left of the namespace or its quota may be enough for some requests.
-        Err(IdError::Refused(_)) => join_all(counts.into_iter().map(|count| direct.send(count))).await,
-        Err(error) => {
-            let error = Arc::new(error);
-            let failed = |_| Err(CoordinationError::OutcomeUnknown { source: Box::new(Arc::clone(&error)) }.into());
-            counts.into_iter().map(failed).collect()
-        }
+        Ok(None)
     }
 }

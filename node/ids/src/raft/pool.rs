@@ -10,8 +10,9 @@ use stint_model::domain::periods::Periods;
 use stint_model::ports::coordination::NamespaceReport;
 use stint_model::ports::id_source::{IdError, IdRun};
 
-use super::direct::{Counters, DirectIds, MAX_SHARED, OrderedIds};
+use super::direct::{Counters, DirectIds};
 use super::holder::Holder;
+use super::ordered::MAX_SHARED;
 use super::stock::Stock;
 use super::{Context, start_supply};
 use crate::supply::Supply;
@@ -45,11 +46,11 @@ pub(super) struct NamespacePool {
 #[derive(Debug)]
 enum Source {
     Blocks(Arc<Supply>, Arc<Stock>),
-    Ordered(OrderedIds),
+    Ordered,
 }
 
 impl NamespacePool {
-    /// Starts the task that gets the namespace's counters.
+    /// Starts to reserve the namespace's counters, unless it is ordered.
     pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
         let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
         let (name, spec) = (status.name.clone(), NamespaceSpec { limit: u64::MAX, ..status.spec });
@@ -68,7 +69,7 @@ impl NamespacePool {
         let is_reservable = matches!(counters, Counters::Plain | Counters::Scrambled(_));
         let direct = Arc::new(DirectIds::new(name.clone(), counters, context));
         let source = if status.ordered {
-            Source::Ordered(OrderedIds::start(&direct))
+            Source::Ordered
         } else {
             let stock = Arc::new(Stock::new(status));
             let holder = Holder::new(
@@ -96,7 +97,7 @@ impl NamespacePool {
     pub(super) const fn supply(&self) -> Option<&Arc<Supply>> {
         match &self.source {
             Source::Blocks(supply, _) => Some(supply),
-            Source::Ordered(_) => None,
+            Source::Ordered => None,
         }
     }
 
@@ -108,10 +109,16 @@ impl NamespacePool {
         self.issued.get_or_init(|| self.direct.context.metrics.issued(&self.label)).increment(count);
     }
 
-    /// Takes one reserved ID without waiting. Returns `None` if the node has no reserved IDs.
-    pub(super) fn draw_reserved(&self) -> Option<u64> {
-        let counter = self.supply()?.draw_reserved(1)?.first()?.start();
-        Some(self.scrambler.as_ref().map_or_else(|| self.spec.id(counter), |it| it.id(counter)).expect(GRANTED))
+    /// Fills `ids` with reserved IDs without waiting. Returns `None` if the node has too few.
+    pub(super) fn draw_reserved(&self, ids: &mut [u64]) -> Option<()> {
+        let mut places = ids.iter_mut();
+        for range in self.supply()?.draw_reserved(places.len() as u64)? {
+            for (counter, id) in (range.start()..range.end()).zip(&mut places) {
+                *id =
+                    self.scrambler.as_ref().map_or_else(|| self.spec.id(counter), |it| it.id(counter)).expect(GRANTED);
+            }
+        }
+        Some(())
     }
 
     pub(super) async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
@@ -120,8 +127,10 @@ impl NamespacePool {
                 Box::pin(self.draw_large(supply, stock, count)).await?
             }
             Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
-            Source::Ordered(ordered) if count <= MAX_SHARED => vec![ordered.take(count).await?],
-            Source::Ordered(_) => vec![self.direct.take(count).await?],
+            Source::Ordered if count <= MAX_SHARED => {
+                vec![self.direct.context.ordered.take(&self.direct, count).await?]
+            }
+            Source::Ordered => vec![self.direct.take(count).await?],
         };
         Ok(match &self.scrambler {
             None => IdRun::join_all(ranges.into_iter().map(|range| self.run(range))),

@@ -3,6 +3,7 @@
 
 mod headroom;
 mod namespaces;
+mod ordered;
 pub(crate) mod rig;
 
 use std::collections::HashSet;

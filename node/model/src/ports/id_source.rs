@@ -104,8 +104,8 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride or is scrambled.
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError>;
 
-    /// Issues one of this node's reserved IDs without waiting. If there is none, returns `None` and has no effect.
-    fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64>;
+    /// Fills `ids` with this node's reserved IDs without waiting. If there are too few, returns `None` and has no effect.
+    fn issue_reserved(&self, namespace: &NamespaceName, ids: &mut [u64]) -> Option<()>;
 
     /// Starts to reserve IDs of a namespace. Returns whether this node has all that it can get for now.
     ///

@@ -1,4 +1,4 @@
-//! Pipelines of increments in ordered namespaces.
+//! Pipelines of increments.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -37,6 +37,27 @@ async fn a_pipeline_shares_commits_and_gets_the_answers_of_single_commands() {
     let before = commits().await;
     assert_eq!(pipeline(&mut redis, &["INCR a", "INCR b"].repeat(500)).await[998..], [":508", ":5021"]);
     assert!(commits().await - before < 50);
+}
+
+#[tokio::test]
+async fn a_run_of_equal_commands_is_answered_and_counted_like_single_ones() {
+    let (node, address) = start(&[]).await;
+    create(&node, json!({ "name": "wide", "stride": 10 })).await;
+    create(&node, json!({ "name": "few", "quota": 3 })).await;
+    let mut redis = RespClient::signed_in(&address, &node.key).await.unwrap();
+    assert_eq!(pipeline(&mut redis, &["INCR wide", "INCR few"]).await, [":1"; 2]);
+    let expected: Vec<_> = (1..=3_000).map(|n| format!(":{}", 1 + 10 * n)).collect();
+    assert_eq!(pipeline(&mut redis, &["INCR wide"].repeat(3_000)).await, expected);
+    let metrics = node.admin().get("/metrics").await;
+    let counts: Vec<_> = metrics.text().lines().filter(|it| it.contains("issued") && it.contains("\"wide\"")).collect();
+    assert!(counts.len() == 2 && counts.iter().all(|count| count.ends_with(" 3001")), "{counts:?}");
+
+    let commands = ["INCR few", "INCR few", "INCR few", "MULTI", "INCR wide", "INCR wide", "DISCARD", "INCR wide"];
+    let answers = pipeline(&mut redis, &commands).await;
+    let answers: Vec<_> = answers.iter().filter_map(|answer| answer.split(' ').next()).collect();
+    assert_eq!(answers.join(" "), ":2 :3 -ERR +OK +QUEUED +QUEUED +OK :30011");
+    let mut stranger = RespClient::connect(&address).await.unwrap();
+    assert!(pipeline(&mut stranger, &["INCR wide"; 2]).await.iter().all(|answer| answer.starts_with("-NOAUTH")));
 }
 
 /// Sends pipelines until `stop`. Each ID must be above the `highest` that any client had before it was requested.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stint_idgen::allocator::{
     Command, HolderId, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, Refusal, Reply, Stamped, State,
@@ -13,7 +14,8 @@ use stint_idgen::allocator::{
 use stint_idgen::{Key, Lane};
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::coordination::{
-    Activity, Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceStatus,
+    Activity, Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceReport,
+    NamespaceStatus,
 };
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource as _};
@@ -51,6 +53,8 @@ pub(crate) struct TestAllocator {
     /// Reports on used blocks wait here for a permit.
     pub(crate) reports: Semaphore,
     requests: Mutex<Vec<(HolderId, u64)>>,
+    /// How many commands each call for ordered IDs had.
+    pub(crate) batches: Mutex<Vec<usize>>,
 }
 
 /// An in-memory fake of the database row that records how far the allocators' link keys are used.
@@ -113,7 +117,7 @@ impl Allocator for TestAllocator {
             Command::Return { .. } => drop(self.reports.acquire().await.expect("it is never closed")),
             _ => {}
         }
-        let is_grant = matches!(command, Command::Grant { .. });
+        let is_grant = matches!(command, Command::Grant { .. } | Command::Take { .. });
         let trouble = if is_grant { self.troubles.lock().pop_front() } else { None };
         match trouble {
             None => Ok(self.apply(command)),
@@ -126,6 +130,15 @@ impl Allocator for TestAllocator {
             Some(Trouble::HeldBack) => Ok(Reply::Wait { ms: 60_000 }),
             Some(Trouble::Refused(refusal)) => Ok(Reply::Refused(refusal)),
         }
+    }
+
+    async fn submit_all(&self, commands: Vec<Command>) -> Vec<Result<Reply, CoordinationError>> {
+        self.batches.lock().push(commands.len());
+        join_all(commands.into_iter().map(|command| self.submit(command))).await
+    }
+
+    async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        Ok(NamespaceReport::of(&self.state.lock(), name))
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
@@ -234,6 +247,7 @@ impl Rig {
             is_down: AtomicBool::new(false),
             reports: Semaphore::new(Semaphore::MAX_PERMITS),
             requests: Mutex::default(),
+            batches: Mutex::default(),
         };
         let lane = Mutex::new(LaneMark { source: SOURCE.to_owned(), mark: 0 });
         let fence = TestFence { lane, is_down: AtomicBool::new(false) };

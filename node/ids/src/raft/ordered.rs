@@ -1,0 +1,132 @@
+//! Sends the waiting requests of all ordered namespaces in one call, with one command for each namespace.
+//!
+//! **Invariant: if request A was answered before request B began, on any node, A's IDs are lower than B's.** This holds
+//! because a command is sent only after all of its requests have arrived, and takes counters above all counters taken
+//! before. A request that must wait or ask again does so outside of its batch, so it delays no other.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use stint_idgen::IdRange;
+use stint_idgen::allocator::{Refusal, Reply};
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::id_source::IdError;
+use stint_model::ports::spawn::Spawn;
+use stint_tasks::batch::Batcher;
+
+use super::direct::DirectIds;
+
+/// Requests for more IDs than this aren't batched. So a full batch stays below the allocators' limit for one command,
+/// and small requests don't wait behind large requests.
+pub(super) const MAX_SHARED: u64 = 100_000;
+/// How long a batch may wait for more requests before it is sent. Each batch costs a call to all allocators.
+const LONGEST_PAUSE: Duration = Duration::from_millis(2);
+
+/// The queues of a node's requests.
+#[derive(Debug)]
+pub(super) struct OrderedIds {
+    usual: Batcher<Request, Outcome>,
+    /// A call for compact namespaces isn't repeated while the allocators are only slow. The others mustn't wait for it.
+    compact: Batcher<Request, Outcome>,
+}
+
+#[derive(Clone, Debug)]
+struct Request {
+    source: Arc<DirectIds>,
+    count: u64,
+    /// Whether it needs a command of its own.
+    is_alone: bool,
+}
+
+/// A request's part of the reply. `None` if a shared command was for more IDs than the namespace or its quota has left.
+type Outcome = Result<Option<Reply>, IdError>;
+
+impl OrderedIds {
+    /// Starts the tasks that send the calls.
+    pub(super) fn start(spawn: &dyn Spawn) -> Self {
+        let [usual, compact] = ["ordered IDs", "compact IDs"].map(|name| {
+            let work = async |requests: Vec<Request>| Ok(send(&requests).await);
+            let (queue, worker) = Batcher::gathering(spawn.stopping(), LONGEST_PAUSE, work);
+            spawn.spawn(name, Box::pin(worker));
+            queue
+        });
+        Self { usual, compact }
+    }
+
+    /// Takes exactly `count` consecutive counters of the namespace of `source`.
+    pub(super) async fn take(&self, source: &Arc<DirectIds>, count: u64) -> Result<IdRange, IdError> {
+        let queue = if source.is_compact() { &self.compact } else { &self.usual };
+        let mut is_alone = false;
+        loop {
+            let outcome = queue.submit_when_free(Request { source: Arc::clone(source), count, is_alone }).await;
+            let Some(reply) = outcome.map_err(CoordinationError::unavailable)?? else {
+                is_alone = true;
+                continue;
+            };
+            if let Some(range) = source.range_in(reply).await? {
+                return Ok(range);
+            }
+        }
+    }
+}
+
+/// Sends a batch. Returns the outcomes in the order of the requests.
+async fn send(requests: &[Request]) -> Vec<Outcome> {
+    let context = &requests[0].source.context;
+    let waited = context.options.patience;
+    if !context.breaker.admits(waited) {
+        return requests.iter().map(|_| Err(IdError::Stalled { waited })).collect();
+    }
+    let groups = group(requests);
+    let counts = |group: &[usize]| group.iter().map(|&at| requests[at].count).collect::<Vec<_>>();
+    let commands = groups.iter().map(|group| requests[group[0]].source.command(counts(group).iter().sum())).collect();
+    let answers = context.allocator.submit_all(commands).await;
+    if answers.iter().any(Result::is_ok) {
+        context.breaker.reset();
+    } else {
+        context.breaker.trip();
+    }
+    let mut outcomes: Vec<_> = requests.iter().map(|_| Ok(None)).collect();
+    for (group, answer) in groups.iter().zip(answers) {
+        for (&at, outcome) in group.iter().zip(share(answer, &counts(group))) {
+            outcomes[at] = outcome;
+        }
+    }
+    outcomes
+}
+
+/// The indexes of the requests that share each command.
+fn group(requests: &[Request]) -> Vec<Vec<usize>> {
+    let (mut groups, mut group_of) = (Vec::<Vec<usize>>::new(), HashMap::new());
+    for (at, request) in requests.iter().enumerate() {
+        let new = groups.len();
+        let group = if request.is_alone { new } else { *group_of.entry(Arc::as_ptr(&request.source)).or_insert(new) };
+        match groups.get_mut(group) {
+            Some(group) => group.push(at),
+            None => groups.push(vec![at]),
+        }
+    }
+    groups
+}
+
+/// Divides the answer to one command among the requests for these numbers of IDs.
+fn share(answer: Result<Reply, CoordinationError>, counts: &[u64]) -> Vec<Outcome> {
+    match answer {
+        Ok(Reply::Taken(all)) => {
+            let mut end = all.start();
+            let cut = |count: &u64| {
+                end += count;
+                Ok(Some(Reply::Taken(IdRange::new(end - count, end).expect("a request is for at least one ID"))))
+            };
+            counts.iter().map(cut).collect()
+        }
+        Ok(Reply::Refused(refusal))
+            if counts.len() > 1 && !matches!(refusal, Refusal::OtherPeriod { .. } | Refusal::Paused(_)) =>
+        {
+            counts.iter().map(|_| Ok(None)).collect()
+        }
+        Ok(reply) => counts.iter().map(|_| Ok(Some(reply.clone()))).collect(),
+        Err(error) => error.repeated().take(counts.len()).map(|error| Err(error.into())).collect(),
+    }
+}
