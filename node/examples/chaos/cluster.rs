@@ -110,7 +110,8 @@ impl Cluster {
         if bootstrap {
             arguments.extend(["--bootstrap", "--peers", &peers]);
         }
-        let environment: Vec<_> = environment.iter().cloned().chain([Self::secret()]).collect();
+        let window = ("STINT_CLUSTER__ORDERED_WINDOW".to_owned(), crate::ordered::WINDOW.to_string());
+        let environment: Vec<_> = environment.iter().cloned().chain([Self::secret(), window]).collect();
         let process =
             Process::start(&format!("allocator {node_id}"), &self.command_on(host, &arguments), &environment, log)?;
         self.seats[seat].process = Some(process);

@@ -10,6 +10,7 @@ mod ledger;
 mod load;
 mod names;
 mod network;
+mod ordered;
 mod pace;
 mod probe;
 mod report;

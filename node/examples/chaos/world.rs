@@ -11,6 +11,7 @@ use crate::ledger::{Failure, Ledger};
 use crate::load::{self, HOLDERS, Load};
 use crate::names::NameServers;
 use crate::network::{Network, run};
+use crate::ordered::OrderedClients;
 use crate::pace::until;
 use crate::probe::{self, Probe};
 use crate::report::{Row, table};
@@ -42,6 +43,7 @@ pub(crate) struct World {
     pub(crate) dir: PathBuf,
     pub(crate) names: NameServers,
     pub(crate) probe: Probe,
+    ordered: OrderedClients,
     rows: Vec<Row>,
     problems: Vec<String>,
     began: Instant,
@@ -84,10 +86,11 @@ impl World {
         cluster.wait_until_founded().await?;
         let ledger = Ledger::default();
         let probe = Probe::start(cluster.client(), ledger.clone()).await?;
+        let ordered = OrderedClients::start(&cluster).await?;
         let load = Load::start(&cluster, &logs, &ledger).await?;
         let must_draw_enough = !options.short && options.only.is_none();
         let (rows, problems, began) = (Vec::new(), Vec::new(), Instant::now());
-        Ok(Self { cluster, load, ledger, dir, names, probe, rows, problems, began, must_draw_enough })
+        Ok(Self { cluster, load, ledger, dir, names, probe, ordered, rows, problems, began, must_draw_enough })
     }
 
     /// Runs one fault until everything works again, and records its effects.
@@ -131,6 +134,9 @@ impl World {
 
     fn check(&mut self, row: &Row, quorum: Quorum, before: &Counts, failures: &[Failure]) {
         let fault = row.fault;
+        if let Err(disorder) = self.ordered.history.check() {
+            self.add_problem(format!("{fault}: {disorder}"));
+        }
         if row.duplicates > 0 {
             self.add_problem(format!("{fault}: {} IDs were issued twice", row.duplicates));
         }
@@ -165,10 +171,10 @@ impl World {
     /// Waits until the group is complete, the probe gets answers, and every node issues IDs.
     pub(crate) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
         self.cluster.wait_until_complete().await?;
-        let before = self.load.drawn();
+        let (before, ordered) = (self.load.drawn(), self.ordered.history.answers());
         until("every holder issues IDs and the probe gets answers", HEALTHY_WITHIN, async || {
             let draws = self.load.drawn().iter().zip(&before).all(|(now, before)| now > before);
-            draws && self.probe.silence() < Duration::from_millis(250)
+            draws && self.ordered.history.answers() > ordered && self.probe.silence() < Duration::from_millis(250)
         })
         .await
         .map(drop)
@@ -192,6 +198,8 @@ impl World {
         self.cluster.wait_until_complete().await?;
         // No process writes after this.
         self.probe.stop().await;
+        self.ordered.stop().await;
+        say(&format!("ordered: {} answers", self.ordered.history.answers()));
         let status = self.cluster.status().await?;
         if status.audit_violations > 0 {
             self.add_problem(format!("the audit found {} contradictions", status.audit_violations));

@@ -7,6 +7,7 @@ pub mod http;
 pub mod installed;
 pub mod nginx;
 pub mod oidc;
+pub mod order;
 pub mod patroni;
 pub mod pgbouncer;
 pub mod postgres;

@@ -12,6 +12,7 @@ mod rpc;
 mod settings;
 mod sickness;
 mod tls;
+mod windows;
 
 use std::collections::HashSet;
 

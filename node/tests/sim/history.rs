@@ -28,8 +28,10 @@ pub(crate) enum Event {
     Answered { holder: HolderId, request: u64, reply: Reply },
     /// The allocators accepted a raw client's report of how many IDs of a block it left unused.
     Returned { grant: GrantId, unused: u64 },
-    /// A node is about to request IDs of the compact namespace, whose IDs must rise across nodes.
-    WantsCompact { process: u64 },
+    /// A node is about to request IDs of a namespace whose IDs must rise across nodes.
+    WantsOrdered { process: u64, namespace: NamespaceName },
+    /// The allocators have confirmed the operator's floor for an ordered namespace.
+    FloorRaised { namespace: NamespaceName, floor: u64 },
     /// A node issued IDs.
     Drew { process: u64, namespace: NamespaceName, range: IdRange },
     /// A node issued Snowflake IDs. `lease` is the lease of the last one.

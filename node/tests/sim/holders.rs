@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
@@ -122,6 +123,7 @@ impl HolderHost {
             () = stop.cancelled() => {}
             () = self.draw(process, &ids, random.fork()) => {}
             () = self.draw_kinds(process, &ids, random.fork()) => {}
+            () = self.draw_ordered(process, &ids, random.fork()) => {}
             () = self.make(process, &snowflakes, random.fork()) => {}
         }
         tasks.end().await;
@@ -173,11 +175,27 @@ impl HolderHost {
             self.pause(&mut random).await;
             let namespace = kinds::pick(what, &mut random);
             if what == kinds::COMPACT {
-                self.history.record(&Event::WantsCompact { process });
+                self.history.record(&Event::WantsOrdered { process, namespace: namespace.clone() });
             }
             if self.issue(process, ids, &namespace, random.between(1..=6)).await {
                 self.history.record(&Event::Served { host: self.name.clone(), what });
             }
+        }
+    }
+
+    /// Draws IDs of one ordered namespace, or of both in one call; never returns.
+    async fn draw_ordered(&self, process: u64, ids: &RaftIds, mut random: Random) {
+        loop {
+            self.pause(&mut random).await;
+            let count = if random.chance(3) { 200_000 } else { random.between(1..=3) };
+            let draw = |what: &'static str| async move {
+                let namespace = kinds::name(what);
+                self.history.record(&Event::WantsOrdered { process, namespace: namespace.clone() });
+                if self.issue(process, ids, &namespace, count).await {
+                    self.history.record(&Event::Served { host: self.name.clone(), what });
+                }
+            };
+            join_all(kinds::ORDERED.into_iter().take(if random.chance(50) { 1 } else { 2 }).map(draw)).await;
         }
     }
 

@@ -1,8 +1,8 @@
 //! What must hold in every run, in one file each. The invariants receive every event as it happens.
 
 mod accounting;
-mod compact_in_order;
 mod floor_monotonic;
+mod ids_in_order;
 mod kinds_keep_their_form;
 mod one_leader_per_term;
 pub(crate) mod one_volume_per_number;
@@ -43,7 +43,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
     vec![
         Box::new(ranges_disjoint::RangesDisjoint::default()),
         Box::new(kinds_keep_their_form::KindsKeepTheirForm),
-        Box::new(compact_in_order::CompactInOrder::default()),
+        Box::new(ids_in_order::IdsInOrder::default()),
         Box::new(retries_idempotent::RetriesIdempotent::default()),
         Box::new(worker_windows_disjoint::WorkerWindowsDisjoint::default()),
         Box::new(floor_monotonic::FloorMonotonic::default()),

@@ -1,5 +1,5 @@
 //! The special namespaces of every run: periodic (date and counter), scrambled (random-looking IDs), compact (IDs that
-//! stay small), and the pattern `tenant.*`, whose namespaces are created at their first use.
+//! stay small), two ordered ones, and the pattern `tenant.*`, whose namespaces are created at their first use.
 
 use std::ops::Range;
 
@@ -13,6 +13,8 @@ use crate::random::Random;
 pub(crate) const PERIODIC: &str = "periodic";
 pub(crate) const SCRAMBLED: &str = "scrambled";
 pub(crate) const COMPACT: &str = "compact";
+/// The leader may issue the IDs of these from its windows.
+pub(crate) const ORDERED: [&str; 2] = ["ordered-1", "ordered-2"];
 /// Namespaces with this prefix are created at their first use.
 pub(crate) const TENANTS: &str = "tenant.";
 /// The kinds of namespaces from which a node draws IDs, round-robin.
@@ -32,8 +34,8 @@ pub(crate) fn name(text: &str) -> NamespaceName {
     text.parse().expect("the name is plain")
 }
 
-/// The commands that create the periodic, scrambled and compact namespaces and the pattern.
-pub(crate) fn create(random: &mut Random) -> [Command; 4] {
+/// The commands that create these namespaces and the pattern.
+pub(crate) fn create(random: &mut Random) -> [Command; 6] {
     let key = ScrambleKey::from_bytes(u128::from(random.next()).to_le_bytes());
     let max_block = random.between(5..=60);
     let shaped = |text: &str, shape, key| Command::CreateShapedNamespace {
@@ -50,6 +52,8 @@ pub(crate) fn create(random: &mut Random) -> [Command; 4] {
         shaped(PERIODIC, Shape::Periodic(daily), None),
         shaped(SCRAMBLED, Shape::Scrambled { digits: 15 }, Some(key)),
         Creation::CompactCounter { name: name(COMPACT), spec }.into(),
+        Command::CreateOrderedNamespace { name: name(ORDERED[0]), spec },
+        Command::CreateOrderedNamespace { name: name(ORDERED[1]), spec },
         Command::Pattern { prefix: name(TENANTS), action },
     ]
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply};
 use stint_idgen::snowflake::WORKERS;
@@ -86,7 +86,7 @@ impl Operator {
             self.take_workers(&allocator, left).await;
         }
         self.ready.store(true, Ordering::Relaxed);
-        join(self.change_members(&allocator), self.resume(&allocator)).await;
+        join3(self.change_members(&allocator), self.resume(&allocator), self.raise_floors(&allocator, random)).await;
         Ok(())
     }
 
@@ -121,6 +121,19 @@ impl Operator {
                 let reply = allocator.submit(Command::Resume { namespace: namespace.clone(), floor }).await;
                 self.history.record(&Event::Note(format!("resume at {floor}: {:?}", reply.ok())));
             }
+        }
+    }
+
+    /// Until the faults end, sets floors just above the issued IDs of an ordered namespace, often inside its window.
+    async fn raise_floors(&self, allocator: &dyn Allocator, mut random: Random) {
+        while !self.may_resume.load(Ordering::Relaxed) {
+            let namespace = kinds::name(kinds::ORDERED[1]);
+            let floor = self.history.end_of(&namespace) + random.between(1..=9);
+            let raise = Command::RaiseFloor { namespace: namespace.clone(), floor };
+            if let Ok(Reply::Floor(_)) = allocator.submit(raise).await {
+                self.history.record(&Event::FloorRaised { namespace, floor });
+            }
+            sleep(random.ms(500..=2_500)).await;
         }
     }
 

@@ -59,7 +59,7 @@ impl Plan {
     pub(crate) fn draw(random: &mut Random) -> Self {
         let size = if random.chance(70) { 3 } else { 5 };
         let named = |what: &str, count: u64| (1..=count).map(|number| format!("{what}-{number}")).collect::<Vec<_>>();
-        let allocators = named("allocator", size + 1);
+        let allocators = named("allocator", if size == 3 && random.chance(50) { 5 } else { size + 1 });
         let founders = (1..=size).zip(allocators.iter().map(|host| address(host))).collect();
         let (holders, raw_clients) = (named("holder", random.between(2..=3)), named("raw", 2));
         let clients = u16::try_from(holders.len() + raw_clients.len()).expect("there are at most five clients");

@@ -236,6 +236,7 @@ impl World {
         let mut expected_answers = BTreeSet::new();
         for name in &self.plan.holders {
             expected_answers.insert((name.clone(), IDS));
+            expected_answers.insert((name.clone(), kinds::ORDERED[0]));
             // A node whose clock is well into the next day refuses periodic IDs, which begin with the date.
             let available = kinds::ALL.into_iter().filter(|kind| *kind != kinds::PERIODIC || !self.plan.wild_clocks);
             expected_answers.extend(available.map(|kind| (name.clone(), kind)));

@@ -31,14 +31,14 @@ async fn start_on(host: &str) -> Cluster {
 }
 
 /// The environment of a process whose faults [`set_fault`] switches.
-async fn faults_of(cluster: &Cluster, process: u64) -> Vec<(String, String)> {
+pub(super) async fn faults_of(cluster: &Cluster, process: u64) -> Vec<(String, String)> {
     let dir = cluster.dir.path().join(format!("faults-{process}"));
     fs::create_dir(&dir).unwrap();
     faults::environment(&dir).await
 }
 
 /// Lets all calls from some processes to some members fail, or work again.
-fn set_cut(cluster: &Cluster, from: &[u64], to: &[u64], is_on: bool) {
+pub(super) fn set_cut(cluster: &Cluster, from: &[u64], to: &[u64], is_on: bool) {
     for member in to {
         let port = cluster.addresses[member].rsplit(':').next().unwrap();
         set_fault(cluster, from, &format!("{CALLS_FAIL}-{port}"), is_on);
@@ -53,7 +53,7 @@ fn set_fault(cluster: &Cluster, members: &[u64], fault: &str, is_on: bool) {
 }
 
 /// A node, with `orders` as an ordered namespace.
-async fn serve_ordered(cluster: &Cluster) -> Program {
+pub(super) async fn serve_ordered(cluster: &Cluster) -> Program {
     let node = cluster.serve(1, &[]).await;
     assert_eq!(
         node.client().post("/api/v1/namespaces", &json!({ "name": "orders", "ordered": true })).await.status,

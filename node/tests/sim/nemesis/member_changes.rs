@@ -58,8 +58,7 @@ impl MemberChanges {
         }
         let hosts: Vec<_> = self.members.keys().copied().collect();
         let host = *self.random.pick(&hosts);
-        let spare = (0..world.allocators.len()).find(|place| !self.members.contains_key(place));
-        self.step = match (self.random.between(1..=4), spare) {
+        self.step = match (self.random.between(1..=4), self.spare(world)) {
             (1, Some(host)) => Some(self.set_up_new(world, sim, host)),
             (2, None) => Some(Step::Remove { host, replace: false }),
             _ => Some(self.lose_volume(world, sim, host)),
@@ -100,12 +99,19 @@ impl MemberChanges {
                     Some(step)
                 }
             },
-            Step::Add { .. } if matches!(outcome, Some(Ok(()))) => None,
+            // Three members grow to five, if there are enough hosts.
+            Step::Add { .. } if matches!(outcome, Some(Ok(()))) => {
+                self.spare(world).filter(|_| self.members.len() == 4).map(|host| self.set_up_new(world, sim, host))
+            }
             Step::Add { host } => {
                 self.order = Some(world.operator.order(self.addition(world, host)));
                 Some(step)
             }
         };
+    }
+
+    fn spare(&self, world: &World) -> Option<usize> {
+        (0..world.allocators.len()).find(|place| !self.members.contains_key(place))
     }
 
     fn addition(&self, world: &World, host: usize) -> MemberChange {
