@@ -1,65 +1,172 @@
-"""Ordered IDs from three allocators that serve IDs, asked at a follower, next to a Redis that syncs each write."""
+"""Ordered IDs from three allocators, with and without windows, next to a Redis that syncs each write."""
 
+# The other modules of the benchmark have no annotations.
+# mypy: allow-untyped-calls
+
+import csv
 import json
-from collections.abc import Iterator
+import re
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from statistics import mean
 from time import monotonic, sleep
+from typing import NamedTuple
 
-from load import Contender, RedisBenchmark, Round, alternate
-from servers import ADMIN_KEY, STARTED_WITHIN, Failed, Redis, Server, answers, ask, free_port
+from report import Report, figure, median, ratios
+from servers import ADMIN_KEY, STARTED_WITHIN, Failed, Redis, Server, answers, ask, free_port, run
 
-# The name of each row, the arguments of redis-benchmark, and the aim.
+WINDOWS = {"without windows": "", "with windows": "10000"}
+TENANTS = 1000
+
+
+class Work(NamedTuple):
+    """`arguments` are those of redis-benchmark."""
+
+    name: str
+    clients: int
+    arguments: str
+    aim: str
+
+
 WORK = [
-    ("1 client", "-c 1 INCR t.one", "≥ 0.2"),
-    ("64 clients", "INCR t.one", "≥ 0.5"),
-    ("8 clients with 16 in a pipeline", "-c 8 -P 16 INCR t.one", "≥ 0.3"),
-    ("64 clients on 1,000 tenants", "-r 1000 INCR t.__rand_int__", ""),
+    Work("1 client", 1, "INCR t.one", "≥ 0.25"),
+    Work("64 clients", 64, "INCR t.one", "≥ 0.55"),
+    Work("8 clients, 16 in a pipeline", 8, "-P 16 INCR t.one", "≥ 0.65"),
+    Work("64 clients, 1,000 tenants", 64, f"-r {TENANTS} INCR t.__rand_int__", "≥ 0.25"),
+    Work("64 clients, 1,000 compact tenants", 64, f"-r {TENANTS} INCR c.__rand_int__", "≥ 0.25"),
 ]
+ON_SLOW_DISKS = [work._replace(name=f"slow disks: {work.name}", aim="≥ 1") for work in WORK[:3]]
 
 
-class Member(Server):
-    """`port` is that of the Redis protocol."""
+class Result(NamedTuple):
+    """The IDs a second, and the response times in milliseconds."""
 
-    def __init__(self, work: Path, stint: Path, number: int, peers: list[str]) -> None:
+    rate: float
+    p50: float
+    p99: float
+
+
+class IdServer(Server):
+    """A member or a node. `port` is that of the Redis protocol."""
+
+    def __init__(self, work: Path, name: str, command: list[object], **settings: str) -> None:
         self.port, self.http_port = free_port(), free_port()
-        named = ",".join(f"{member}={peer}" for member, peer in enumerate(peers, 1))
-        command = [stint, "allocator", "--serve-ids", "--bootstrap", "--node-id", number, "--peers", named]
-        command += ["--listen", peers[number - 1], "--admin-listen", "127.0.0.1:0", "--data-dir", work / str(number)]
-        command += ["--http-listen", f"127.0.0.1:{self.http_port}", "--resp-listen", f"127.0.0.1:{self.port}"]
-        super().__init__(work, f"allocator-{number}", command, STINT_ADMIN_KEY=ADMIN_KEY, STINT_HTTP__DRAIN_DELAY="0s")
+        settings["STINT_HTTP__LISTEN"] = f"127.0.0.1:{self.http_port}"
+        settings["STINT_RESP__LISTEN"] = f"127.0.0.1:{self.port}"
+        command = [*command, "--admin-listen", "127.0.0.1:0"]
+        super().__init__(work, name, command, STINT_ADMIN_KEY=ADMIN_KEY, STINT_HTTP__DRAIN_DELAY="0s", **settings)
 
     def is_ready(self) -> bool:
         return bool(answers(self.http_port))
 
-
-def start(stack: ExitStack, work: Path, stint: Path) -> list[Member]:
-    """Returns the members, a follower first. It has used all 1,000 tenants."""
-    peers = [f"127.0.0.1:{free_port()}" for _ in range(3)]
-    members = [stack.enter_context(Member(work, stint, number, peers)) for number in (1, 2, 3)]
-    pattern = json.dumps({"pattern": "t.*", "ordered": True, "max_namespaces": 1001})
-    deadline = monotonic() + STARTED_WITHIN
-    while ask(members[0].http_port, "POST", "/api/v1/patterns", pattern)[0] not in (200, 201):
-        if monotonic() > deadline:
-            raise Failed("the allocators have no leader")
-        sleep(0.1)
-    members.append(members.pop(json.loads(ask(members[0].http_port, "GET", "/api/v1/cluster")[1])["leader"] - 1))
-    for tenant in range(1000):
-        ask(members[0].http_port, "POST", f"/api/v1/namespaces/t.{tenant:012}/next")
-    return members
+    def written_bytes(self) -> int:
+        return int(re.findall(r"\bwrite_bytes: (\d+)", Path(f"/proc/{self.process.pid}/io").read_text())[0])
 
 
-def contender(servers: list[Member] | list[Redis], arguments: str) -> Contender:
-    benchmark = RedisBenchmark(servers[0], *arguments.split())
-    benchmark.rate = 500
-    return Contender(benchmark, servers)
+class Group:
+    """Three members that serve IDs and a separate node, with the patterns `t.*` (ordered) and `c.*` (compact)."""
+
+    def __init__(self, stack: ExitStack, work: Path, stint: Path, **settings: str) -> None:
+        work.mkdir(parents=True)
+        peers = {number: f"127.0.0.1:{free_port()}" for number in (1, 2, 3)}
+        named = ",".join(f"{number}={peer}" for number, peer in peers.items())
+        self.members: list[IdServer] = []
+        for number, peer in peers.items():
+            command = [stint, "allocator", "--serve-ids", "--bootstrap", "--node-id", number, "--peers", named]
+            command += ["--listen", peer, "--data-dir", work / str(number)]
+            self.members.append(stack.enter_context(IdServer(work, f"allocator-{number}", command, **settings)))
+        command = [stint, "serve", "--ids-only", "--allocators", ",".join(peers.values())]
+        self.node: IdServer = stack.enter_context(IdServer(work, "node", command))
+        deadline = monotonic() + STARTED_WITHIN
+        for name, kind in (("t.*", "ordered"), ("c.*", "compact")):
+            pattern = json.dumps({"pattern": name, kind: True, "max_namespaces": TENANTS + 1})
+            while ask(self.node.http_port, "POST", "/api/v1/patterns", pattern)[0] not in (200, 201):
+                if monotonic() > deadline:
+                    raise Failed("the allocators have no leader")
+                sleep(0.1)
+
+    def warm_up(self, work: Work) -> None:
+        """Lets each server learn the namespaces. Their windows reach the size that they have in a running service."""
+        count = 6 * TENANTS if "-r" in work.arguments else 1
+        for server in [*self.members, self.node]:
+            amount = 10_000 if count == 1 else 500
+            send(server, 64, count, f"{work.arguments.replace('INCR', 'INCRBY')} {amount}")
 
 
-def measure(work: Path, stint: Path, rounds: int, seconds: int) -> Iterator[tuple[str, list[Round], list[Round], str]]:
-    """Yields the name of each row, the rounds of Stint and of Redis, and the aim."""
-    with ExitStack() as stack, Redis(work, is_durable=True) as redis:
-        members = start(stack, work, stint)
-        for name, arguments, aim in WORK:
-            both = contender(members, f"-a {ADMIN_KEY} {arguments}"), contender([redis], arguments)
-            ours, theirs = alternate(rounds, seconds, *both)
-            yield name, ours, theirs, aim
+def send(server: IdServer | Redis, clients: int, count: int, arguments: str) -> Result:
+    password = ["-a", ADMIN_KEY] if isinstance(server, IdServer) else []
+    command = ["redis-benchmark", "-h", "127.0.0.1", "-p", server.port, *password, "-c", clients, "-n", count, "--csv"]
+    (row,) = csv.DictReader(run([*command, *arguments.split()], timeout=120).splitlines())
+    return Result(float(row["rps"]), float(row["p50_latency_ms"]), float(row["p99_latency_ms"]))
+
+
+class Load:
+    """Divides the clients among servers. A single client asks one after the other, each for as many IDs."""
+
+    def __init__(self, servers: Sequence[IdServer | Redis], work: Work) -> None:
+        self.servers, self.work = servers, work
+        # redis-benchmark sends a fixed number of requests, so each round has as many as the last rates suggest.
+        self.rates = [100.0 * work.clients] * len(servers)
+        self.rounds: list[Result] = []
+        self.run(0.5)
+
+    def run(self, seconds: float) -> Result:
+        parts, is_single = len(self.servers), self.work.clients == 1
+        counts = [int(seconds * (mean(self.rates) / parts if is_single else rate)) + 1 for rate in self.rates]
+        clients = [max((self.work.clients + part) // parts, 1) for part in range(parts)]
+        with ThreadPoolExecutor(1 if is_single else parts) as threads:
+            results = list(threads.map(send, self.servers, clients, counts, [self.work.arguments] * parts))
+        self.rates = [result.rate for result in results]
+        times = [count / rate for count, rate in zip(counts, self.rates, strict=True)]
+        rate = sum(counts) / (sum(times) if is_single else max(times))
+        return Result(rate, max(result.p50 for result in results), max(result.p99 for result in results))
+
+    def describe(self) -> str:
+        rates, p50, p99 = zip(*self.rounds, strict=True)
+        return f"{median(rates, '/s')}, {median(p50)} / {median(p99, ' ms')}"
+
+    def compared_with(self, other: "Load") -> str:
+        ratio = ratios([one.rate for one in self.rounds], [one.rate for one in other.rounds])
+        return f"**{figure(ratio)}**<br>{self.describe()}"
+
+
+def compare(work: Work, redis: Redis, groups: list[Group], rounds: int, seconds: int) -> list[list[str]]:
+    """The rows of the table for one kind of work."""
+    for group in groups:
+        group.warm_up(work)
+    theirs = Load([redis], work)
+    at_members, at_node = [Load(it.members, work) for it in groups], [Load([it.node], work) for it in groups]
+    for _ in range(rounds):
+        for load in [theirs, *at_members, *at_node]:
+            load.rounds.append(load.run(seconds))
+    return [
+        [work.name, place, theirs.describe(), *(load.compared_with(theirs) for load in loads), work.aim]
+        for place, loads in (("all members", at_members), ("a node", at_node))
+    ]
+
+
+def bytes_for_an_id(group: Group, count: int) -> list[float]:
+    """What each member writes for each ID of a single client."""
+    before = [member.written_bytes() for member in group.members]
+    send(group.node, 1, count, WORK[0].arguments)
+    return [(member.written_bytes() - bytes_) / count for member, bytes_ in zip(group.members, before, strict=True)]
+
+
+def measure(directory: Path, stint: Path, rounds: int, seconds: int, report: Report) -> None:
+    slow_disk = directory / "slow_disk.so"
+    run(["cc", "-shared", "-fPIC", "-o", slow_disk, Path(__file__).resolve().with_name("slow_disk.c")])
+    for name, preload, all_work in (("fast", "", WORK), ("slow", str(slow_disk), ON_SLOW_DISKS)):
+        with ExitStack() as stack:
+            groups = [
+                Group(stack, directory / name / kind, stint, STINT_CLUSTER__ORDERED_WINDOW=size, LD_PRELOAD=preload)
+                for kind, size in WINDOWS.items()
+            ]
+            redis = stack.enter_context(Redis(directory / name, is_durable=True, LD_PRELOAD=preload))
+            for work in all_work:
+                for row in compare(work, redis, groups, rounds, seconds):
+                    report.add("ordered", *row)
+            if not preload:
+                written = [median(bytes_for_an_id(*pair)) for pair in zip(groups, (500, 10_001), strict=True)]
+                report.add("ordered", "bytes on each member's disk for 1 client's ID", "a node", "", *written, "≤ 100")

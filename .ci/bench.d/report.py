@@ -157,6 +157,7 @@ class Page:
         return {
             "setting": textwrap.fill(self.setting, 120),
             "comparisons": table(heading, self.rows("comparisons")),
+            "ordered": table(["work", "at", "Redis", "without windows", "with windows", "aim"], self.rows("ordered")),
             "latency": table(["at 2,000 a second", "p50, ms", "p99, ms", "p99.9, ms"], self.rows("latency")),
             "sizes": table(["work", *sizes], by_size),
             "others": table(["what", "result"], self.rows("others")),

@@ -125,11 +125,11 @@ def answers(port):
 
 
 class Redis(Server):
-    def __init__(self, work, is_durable=False):
+    def __init__(self, work, is_durable=False, **environment):
         self.port = free_port()
         settings = ["--port", self.port, "--bind", "127.0.0.1", "--save", "", "--dir", work]
         settings += ["--appendonly", "yes", "--appendfsync", "always"] if is_durable else []
-        super().__init__(work, "redis", ["redis-server", *settings])
+        super().__init__(work, "redis", ["redis-server", *settings], **environment)
 
     def is_ready(self):
         return answers(self.port)
