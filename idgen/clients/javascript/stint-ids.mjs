@@ -56,6 +56,7 @@ class Server {
   issued = 0;
   answered = 0;
   unanswered = 0;
+  hasFailed = false; // since it last issued IDs
 
   /**
    * @param {string} url
@@ -82,11 +83,13 @@ class Server {
     this.requests -= 1;
     if (isAnswered) this.answered = Math.max(this.answered, began);
     else this.unanswered = Math.max(this.unanswered, began);
+    if (hasIds) this.hasFailed = false;
     if (hasIds) this.issued = Math.max(this.issued, began);
   }
 
-  /** Closes the idle connections. */
+  /** Closes the idle connections. Those of `fetch` can only end with their next request. */
   disconnect() {
+    this.hasFailed = true;
     for (const socket of Object.values(this.agent?.freeSockets ?? {}).flat()) socket.destroy();
   }
 }
@@ -191,8 +194,7 @@ export class Ids {
       this.#refusal = [401, 'unauthorized', INVALID_KEY];
       this.#refusedUntil = Infinity;
     }
-    // `fetch` can't close a connection after a failure, so that a load balancer chooses another node. So it keeps none.
-    this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json', Connection: 'close' };
+    this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json' };
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
@@ -403,9 +405,10 @@ export class Ids {
   async #post(server, count) {
     // Programs may have given `fetch` a proxy or authorities, so it stays the default.
     const send = server.agent ? fetchWith(server.agent) : fetch;
+    const isReused = server.agent || (server.url.protocol === 'https:' && !server.hasFailed);
     const answer = await send(server.url, {
       method: 'POST',
-      headers: this.#headers,
+      headers: isReused ? this.#headers : { ...this.#headers, Connection: 'close' },
       body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
       redirect: 'manual',
       signal: AbortSignal.timeout(this.#options.timeout),
@@ -505,8 +508,7 @@ function readAuthorities(file) {
 function fetchWith(agent) {
   return async (url, { method, headers, body, signal }) => {
     const answer = await new Promise((resolve, reject) => {
-      const options = { method, headers: { ...headers, Connection: 'keep-alive' }, signal, agent };
-      request(url, options, resolve).on('error', reject).end(body);
+      request(url, { method, headers, signal, agent }, resolve).on('error', reject).end(body);
     });
     return {
       status: answer.statusCode,

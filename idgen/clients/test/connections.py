@@ -60,6 +60,18 @@ class OwnPool:
         self.assertLessEqual(node.asked.count("next"), 1)
 
 
+class JavaScriptConnections:
+    def test_without_a_ca_file_compact_numbers_share_connections_until_their_node_fails(self) -> None:
+        node, proxy = Compact(), self.tls_server()
+        proxy.nodes = itertools.repeat(node)
+        with self.another_program(NODE_EXTRA_CA_CERTS=str(proxy.authority)):
+            self.open(proxy)
+            self.assertEqual(self.ask("runs 20"), "1-20")
+            self.assertLess(len(node.connections), 10)
+            node.fault, proxy.nodes = lambda _: problem(401, "unauthorized")(1), itertools.repeat(Compact())
+            self.assertEqual(self.ask("each next"), "1")
+
+
 class PythonConnections:
     def test_the_authorities_of_the_system_are_loaded_once(self) -> None:
         node, proxy = Compact(), self.tls_server()

@@ -11,7 +11,7 @@ import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
-from connections import Connections, OwnPool, PythonConnections
+from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from kinds import Kinds
 from servers import KEY, Server, balancer, problem
 from tenants import Tenants
@@ -370,7 +370,7 @@ class Python(Rules, OwnPool, PythonConnections, Serializing, unittest.TestCase):
         self.assertEqual((len(drawn), len(set(drawn))), (160, 160))
 
 
-class JavaScript(Rules, OwnPool, SharingThreads, unittest.TestCase):
+class JavaScript(JavaScriptConnections, Rules, OwnPool, SharingThreads, unittest.TestCase):
     pass
 
 
