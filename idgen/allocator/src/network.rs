@@ -1,8 +1,6 @@
 //! Calls other members: Raft's own calls, what only the leader can answer, and what the founding and joining of a
 //! cluster needs.
 
-mod heartbeats;
-
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
@@ -23,7 +21,6 @@ use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use self::heartbeats::Heartbeats;
 use super::channel::{CallError, Channel};
 use super::elections::Elections;
 use super::message::{Appended, Candidacy, Message, SnapshotRequest};
@@ -36,6 +33,9 @@ use crate::ports::coordination::ClusterStatus;
 /// How long one of Raft's calls may take. openraft accepts late answers, and sending a call again makes no disk faster.
 /// A member that is dead or cut off is noticed much earlier, by the connection's pings.
 const RAFT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Each batch of IDs from memory causes a heartbeat, and each heartbeat to a dead member a lookup and a new connection.
+/// This pause is shorter than the interval of the regular heartbeats, so it doesn't delay them.
+const PAUSE_AFTER_FAILED_HEARTBEAT: Duration = Duration::from_millis(25);
 /// How long a node may take to say who it is, or to send the status.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node may take to join.
@@ -58,7 +58,6 @@ struct Shared {
     refusals: Mutex<BTreeMap<NodeId, String>>,
     /// For each member: the last term in which it acknowledged entries to this leader, and the last acknowledged entry.
     confirmed: Mutex<BTreeMap<NodeId, (u64, Option<LogId>)>>,
-    heartbeats: Mutex<Heartbeats>,
 }
 
 /// The connection to one member.
@@ -97,16 +96,12 @@ impl Peers {
 
     /// Connects to members with `dialer`, and calls them as `caller`.
     pub(crate) fn new(dialer: Arc<dyn Dial>, connections: Connections, caller: Caller) -> Self {
-        let (channels, refusals, confirmed, heartbeats) = Default::default();
-        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed, heartbeats }))
+        let (channels, refusals) = (Mutex::default(), Mutex::default());
+        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed: Mutex::default() }))
     }
 
     pub(crate) fn round_trip(&self) -> RoundTrip {
         self.0.connections.round_trip
-    }
-
-    pub(crate) fn heartbeats(&self) -> &Mutex<Heartbeats> {
-        &self.0.heartbeats
     }
 
     /// The connection to a member.
@@ -243,11 +238,9 @@ impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
         if self.to.has_confirmed(&request) {
             put(&mut headers, CONFIRMED, "1");
         }
-        let heartbeats = self.to.peers.heartbeats();
-        let round = request.entries.is_empty().then(|| heartbeats.lock().round);
         let answer = self.to.call_with(path::APPEND, headers, request.encode(), RAFT_TIMEOUT).await;
-        if let Some(pause) = round.and_then(|round| heartbeats.lock().pause(self.to.node_id, round, answer.is_ok())) {
-            tokio::time::sleep(pause).await;
+        if answer.is_err() && request.entries.is_empty() {
+            tokio::time::sleep(PAUSE_AFTER_FAILED_HEARTBEAT).await;
         }
         let appended: Appended = decoded(answer)?;
         let result = appended.result_of(&request);

@@ -251,8 +251,6 @@ impl Proposer {
     /// Proves that no later leader had answered anybody when this call began: a majority of the voters answers new
     /// heartbeats in `term`. [`Self::leading`] can't prove that, because a leader learns late that it was replaced.
     async fn confirm(&self, term: u64) -> Result<(), Failure> {
-        let members = self.raft.metrics().borrow_watched().membership_config.clone();
-        self.survey.peers.heartbeats().lock().begin_round(members.voter_ids().count(), members.nodes().count());
         let new_round = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(self.submit_timeout);
         match self.raft.ensure_linearizable(new_round).await {
             Ok(read) if read.committed_leader_id().term == term => Ok(()),

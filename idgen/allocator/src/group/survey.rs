@@ -36,7 +36,7 @@ pub(super) struct Survey {
     node_id: NodeId,
     raft: Raft,
     state: StateMachine,
-    pub(super) peers: Peers,
+    peers: Peers,
     clock: Arc<dyn Clock>,
     /// The last answer of each member, and the monotonic time of its arrival.
     last: Mutex<BTreeMap<NodeId, (Hello, Duration)>>,
