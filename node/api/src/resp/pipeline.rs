@@ -13,7 +13,7 @@ use stint_model::domain::redis_key::namespace_of;
 use stint_service::issue_ids::IssueIds;
 
 use super::command::{Command, Form, OnKeys};
-use super::request::parse;
+use super::request::{Request, parse};
 use crate::problem::Problem;
 
 /// The maximum number of ordered namespaces from which one connection draws concurrently.
@@ -40,7 +40,8 @@ pub(super) async fn draw_ahead(
     mut following: &[u8],
 ) -> VecDeque<Option<Drawn>> {
     let mut by_namespace = HashMap::<NamespaceName, Increments>::new();
-    let (mut results, mut next) = (VecDeque::new(), Next::Increment(first.0, first.1));
+    let mut results = VecDeque::new();
+    let (mut next, mut times) = (Next::Increment(first.0, first.1), 1);
     while !matches!(next, Next::End) && by_namespace.len() < NAMESPACES_AT_ONCE {
         if let Next::Increment(namespace, count) = next {
             let new =
@@ -48,11 +49,13 @@ pub(super) async fn draw_ahead(
             let increments = by_namespace.entry(namespace).or_insert_with_key(new);
             // An `INCRBY` of several IDs must fail if the IDs aren't consecutive (`stride` above 1), so don't batch it.
             if increments.stride.is_some_and(|stride| count == 1 || stride == 1 && count > 0) {
-                increments.counts.push((results.len(), count));
+                increments.counts.extend((results.len()..).take(times).map(|place| (place, count)));
             }
         }
-        results.push_back(None);
-        next = Next::read(&mut following);
+        results.resize(results.len() + times, None);
+        let Ok(Some(request)) = parse(following) else { break };
+        (next, times) = (Next::of(&request), request.repetitions(following, usize::MAX));
+        following = &following[times * request.bytes.len()..];
     }
     by_namespace.retain(|_, increments| !increments.counts.is_empty());
     let draws = join_all(by_namespace.iter().map(|(namespace, it)| draw(ids, sender, namespace, &it.counts)));
@@ -96,9 +99,7 @@ enum Next {
 }
 
 impl Next {
-    fn read(input: &mut &[u8]) -> Self {
-        let Ok(Some(request)) = parse(input) else { return Self::End };
-        *input = &input[request.bytes.len()..];
+    fn of(request: &Request<'_>) -> Self {
         let [name, arguments @ ..] = &request.words[..] else { return Self::End };
         match Command::read(name, arguments) {
             Ok(Command::OnKeys(OnKeys::Increment(increment))) if increment.form != Form::NumberIfExists => {

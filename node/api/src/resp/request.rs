@@ -25,6 +25,13 @@ pub(super) struct Request<'a> {
     pub(super) bytes: &'a [u8],
 }
 
+impl Request<'_> {
+    /// How often `following` begins with this command again, counting up to `most`.
+    pub(super) fn repetitions(&self, following: &[u8], most: usize) -> usize {
+        following.chunks(self.bytes.len()).take(most).take_while(|next| *next == self.bytes).count()
+    }
+}
+
 /// Parses the first command. `None` if it isn't complete yet. After an error, the connection must be closed.
 pub(super) fn parse(input: &[u8]) -> Result<Option<Request<'_>>, &'static str> {
     let input = &input[..input.len().min(MAX_COMMAND)];

@@ -115,30 +115,36 @@ impl<'a> Session<'a> {
         self.write(Ok(Answer::error("ERR", reason)), output);
     }
 
-    /// Answers an increment and its repetitions in `following` together, if the node has reserved enough IDs. Then the
-    /// API key, the name and the counters cost as much as for one command. Returns the length of the repetitions.
+    /// Answers an increment and its repetitions in `following` together, if their IDs are reserved or drawn already. Then
+    /// the API key, the name and the counters cost as much as for one command. Returns the length of the repetitions.
     pub(super) fn answer_run(
         &mut self,
         request: &Request<'_>,
         following: &[u8],
         output: &mut Vec<u8>,
     ) -> Option<usize> {
-        if self.singles > 0 || self.transaction.is_some() || !self.drawn.is_empty() {
+        if self.singles > 0 || self.transaction.is_some() {
             self.singles = self.singles.saturating_sub(1);
             return None;
         }
-        let same = following.chunks(request.bytes.len()).take_while(|next| *next == request.bytes);
-        self.singles = Some(same.take(LONGEST_RUN - 1).count()).filter(|repetitions| *repetitions > 0)?;
+        self.singles = Some(request.repetitions(following, LONGEST_RUN - 1)).filter(|repetitions| *repetitions > 0)?;
         let (name, arguments) = request.words.split_first()?;
         let Ok(Command::OnKeys(OnKeys::Increment(Increment { key, count: 1, form }))) = Command::read(name, arguments)
         else {
             return None;
         };
         let sender = self.commands.callers.in_memory(self.key?)?;
-        let namespace = namespace_of(key, mem::take(&mut self.name_buffer)).ok()?;
         let ids = &mut [0; LONGEST_RUN][..=self.singles];
-        self.commands.ids.fill_from_memory(&sender, &namespace, ids)?;
-        self.name_buffer = namespace.into();
+        if self.drawn.is_empty() {
+            let namespace = namespace_of(key, mem::take(&mut self.name_buffer)).ok()?;
+            self.commands.ids.fill_from_memory(&sender, &namespace, ids)?;
+            self.name_buffer = namespace.into();
+        } else {
+            for (place, id) in ids.iter_mut().enumerate() {
+                *id = *self.drawn.get(place)?.as_ref()?.as_ref().ok()?;
+            }
+            self.drawn.drain(..ids.len());
+        }
         self.commands.metrics.ok.increment(ids.len() as u64);
         for id in ids {
             self.commands.failures.tracker.succeeded(INCREMENTS);
@@ -313,6 +319,7 @@ impl<'a> Session<'a> {
         let ids = &self.commands.ids;
         if self.drawn.is_empty() && !following.is_empty() && ids.stride_if_ordered(namespace).is_some() {
             self.drawn = draw_ahead(ids, sender, (namespace.clone(), count), following).await;
+            self.singles = 0;
             if let Some(drawn) = self.drawn.pop_front().flatten() {
                 return drawn.map_err(|problem| *problem);
             }

@@ -36,6 +36,9 @@ async fn a_pipeline_shares_commits_and_gets_the_answers_of_single_commands() {
     let commits = async || node.client().get("/api/v1/cluster").await.json()["last_log_index"].as_u64().unwrap();
     let before = commits().await;
     assert_eq!(pipeline(&mut redis, &["INCR a", "INCR b"].repeat(500)).await[998..], [":508", ":5021"]);
+    let runs = [["INCR a"; 70], ["PING"; 70], ["INCR a"; 70]].concat();
+    let ids: Vec<_> = pipeline(&mut redis, &runs).await.iter().filter_map(|it| it[1..].parse::<u64>().ok()).collect();
+    assert_eq!(ids, (509..649).collect::<Vec<_>>());
     assert!(commits().await - before < 50);
 }
 
