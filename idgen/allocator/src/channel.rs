@@ -5,6 +5,8 @@
 //! connection and its calls end within a second or so, however long they may take. An error says whether the call may
 //! have had an effect.
 
+mod cork;
+
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use self::cork::Corked;
 use super::rpc::{REFUSED, Refusal, RefusalKind};
 use super::transport::{Connections, Dial, mismatch};
 use crate::ports::coordination::{CoordinationError, MemberError};
@@ -202,7 +205,7 @@ impl Channel {
             .reset_stream_duration(ANSWERS_IGNORED_FOR);
         let dialled = timeout(round_trip.scale(DIAL_TIMEOUT), async {
             let stream = self.dialer.dial(&self.address).await?;
-            http.handshake(TokioIo::new(stream)).await.map_err(io::Error::other)
+            http.handshake(TokioIo::new(Corked::new(stream))).await.map_err(io::Error::other)
         });
         let dialled = dialled.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         let (sender, connection) = dialled.map_err(|source| self.not_dialled(source))?;
