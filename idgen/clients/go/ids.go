@@ -728,6 +728,10 @@ func (r *route) isBetterThan(other *route) bool {
 	if r.isSilent() != other.isSilent() {
 		return other.isSilent()
 	}
+	// A server that has half of the slots may have just frozen, so the other half goes elsewhere.
+	if isBusy := r.requests >= slots/2; isBusy != (other.requests >= slots/2) {
+		return !isBusy
+	}
 	return r.issued.After(other.issued)
 }
 

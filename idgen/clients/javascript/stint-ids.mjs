@@ -69,6 +69,11 @@ class Server {
     }
   }
 
+  /** A server that has half of the slots may have just frozen, so the other half goes elsewhere. */
+  get isBusy() {
+    return this.requests >= SLOTS / 2;
+  }
+
   /** If a later request was answered, then only one namespace was slow. */
   get isSilent() {
     return this.unanswered > this.answered;
@@ -137,7 +142,8 @@ class Cluster {
       // One request at a time finds out whether a silent server is back. More could fill all slots.
       if (anyAnswers && server.isSilent && server.requests > 0) due.set(server, Math.max(time, now + 100));
     }
-    const order = (a, b) => due.get(a) - due.get(b) || a.isSilent - b.isSilent || b.issued - a.issued;
+    const order = (a, b) =>
+      due.get(a) - due.get(b) || a.isSilent - b.isSilent || a.isBusy - b.isBusy || b.issued - a.issued;
     const [best] = [...this.servers].sort(order);
     if (due.get(best) > now) return undefined;
     best.requests += 1;

@@ -268,7 +268,8 @@ class _Cluster:
                 # One request at a time finds out whether a silent server is back. More could fill all slots.
                 if any_answers and server.is_silent() and server.requests:
                     due[server] = max(due[server], now + 0.1)
-            best = min(due, key=lambda server: (due[server], server.is_silent(), -server.issued))
+            # A server that has half of the slots may have just frozen, so the other half goes elsewhere.
+            best = min(due, key=lambda it: (due[it], it.is_silent(), it.requests >= _SLOTS / 2, -it.issued))
             if due[best] > now:
                 return None
             best.requests += 1

@@ -72,6 +72,15 @@ class Tenants:
         self.assertLessEqual(len(pair.first.asked), 2 * SLOTS)
         self.assertGreaterEqual(numbers.count("1"), 100 - 2 * SLOTS)
 
+    def test_in_a_burst_a_server_that_hangs_holds_up_only_half_of_the_slots(self) -> None:
+        freeze = self.freeze()
+        pair = Pair(freeze)
+        self.open(*pair.servers, timeout=60, patience=60)
+        self.ask(f"start {tenants(40)}")
+        self.wait_for(lambda: pair.order and sum(pair.second.issued.values()) >= 40 - SLOTS // 2)
+        freeze.set()
+        self.assertEqual(self.ask("join").split(), ["1"] * 40)
+
     def test_at_most_16_requests_are_sent_at_once_and_the_others_lose_no_number(self) -> None:
         freeze = self.freeze()
         server = Compact(freeze)

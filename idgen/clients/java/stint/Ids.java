@@ -168,6 +168,8 @@ public final class Ids implements AutoCloseable {
         if (anyAnswers && server.isSilent() && server.requests > 0) due.merge(server, now + 0.1, Math::max);
       }
       var order = Comparator.<Server>comparingDouble(due::get).thenComparing(Server::isSilent);
+      // A server that has half of the slots may have just frozen, so the other half goes elsewhere.
+      order = order.thenComparing(server -> server.requests >= SLOTS / 2);
       Server best = Collections.min(servers, order.thenComparingDouble(server -> -server.issued));
       if (due.get(best) > now) return null;
       best.requests++;

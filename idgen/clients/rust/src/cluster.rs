@@ -78,9 +78,11 @@ impl Cluster {
                 *due = Some(now + PROBE_PAUSE).max(*due);
             }
         }
+        // A server that has half of the slots may have just frozen, so the other half goes elsewhere.
+        let is_busy = |server: &Health| server.requests_in_progress >= SLOTS / 2;
         let ready = servers.iter_mut().enumerate().filter(|(index, _)| due[*index] <= Some(now));
-        let (index, best) =
-            ready.min_by_key(|(index, server)| (due[*index], server.is_silent(), Reverse(server.issued)))?;
+        let (index, best) = ready
+            .min_by_key(|(index, server)| (due[*index], server.is_silent(), is_busy(server), Reverse(server.issued)))?;
         best.requests_in_progress += 1;
         Some((index, Target { url: &self.urls[index], must_reconnect: mem::take(&mut best.must_reconnect) }))
     }
