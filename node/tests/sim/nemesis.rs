@@ -106,7 +106,12 @@ impl Nemesis {
             23..=36 => self.cut_allocator(world, sim),
             37..=46 => self.cut_pair(world, sim),
             47..=54 => self.cut_client(world, sim),
-            55..=66 => self.step_clock(world),
+            55..=66 => {
+                // A restore skips by the backup's age, so clocks that go back make it skip less than the last one.
+                if !world.plan.restores {
+                    self.step_clock(world);
+                }
+            }
             67..=72 => self.slow_disk(world, sim),
             73..=80 => self.transfer(world),
             81..=92 => self.kill_client(world, sim),
