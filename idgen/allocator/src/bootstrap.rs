@@ -4,7 +4,7 @@
 //! only if it was told to, and all its peers are empty as well and were told to found the same cluster. It also joins a
 //! cluster that a peer has already founded, if the founders include this node with the incarnation of this data
 //! directory. A directory that is empty because its volume was lost has another incarnation, so it is refused. The
-//! tests below and `node/tests/sim` check this.
+//! tests below and `node/sim` check this.
 
 use std::collections::BTreeMap;
 

@@ -108,6 +108,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
     let ordered_window = config.cluster.ordered_window;
     background.start_endless("clock metrics", async move {
+        // These are settings of the group, which exists only once the member has joined it.
         let group = measured.joined().await;
         group.use_calendar(period_at);
         group.use_ordered_window(ordered_window);

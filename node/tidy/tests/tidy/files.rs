@@ -47,7 +47,7 @@ const MAY_SLEEP: [&str; 3] =
     ["node/examples/chaos/pace.rs", "node/testbed/src/lib.rs", "idgen/allocator/src/log_store/tests.rs"];
 
 /// Here, sleeping takes no real time, because the clock is simulated.
-const SIMULATED: &str = "node/tests/sim/";
+const SIMULATED: &str = "node/sim/";
 
 /// A source file isn't named `mod.rs`, has a header, and has at most [`MAX_LINES`] lines.
 pub(crate) fn shape(source: &Source) -> Vec<Violation> {
@@ -199,7 +199,7 @@ mod tests {
         let text = "use tokio::time::sleep;\nfn f() {\n    std::thread::sleep(A);\n}\n";
         assert_eq!(lines(forbidden, "node/tests/it/x.rs", text), [1, 3]);
         assert_eq!(lines(forbidden, MAY_SLEEP[0], text), [0; 0]);
-        assert_eq!(lines(forbidden, "node/tests/sim/x.rs", text), [0; 0]);
+        assert_eq!(lines(forbidden, "node/sim/tests/x.rs", text), [0; 0]);
         assert_eq!(lines(forbidden, "node/src/tasks.rs", text), [0; 0]);
         let inline =
             format!("#[cfg(test)]\nmod tests {{\n    async fn f() {{ {}::time::sleep(A).await }}\n}}", "tokio");

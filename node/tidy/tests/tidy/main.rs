@@ -94,11 +94,11 @@ fn no_script_is_empty() {
     assert!(scripts > 20, "only {scripts} files were found");
 }
 
-/// `make sim-faults` takes an hour, so a patch that no longer applies must be noticed before.
+/// `make sim-faults` runs rarely, so a patch that no longer applies must be noticed before.
 #[test]
 fn every_fault_for_the_simulation_can_be_applied() {
     let root = repository();
-    let patches = files::under(&root.join("node/tests/sim/faults"), "patch");
+    let patches = files::under(&root.join("node/sim/faults"), "patch");
     assert!(patches.len() > 5, "only {} patches were found", patches.len());
     for patch in patches {
         let checked =

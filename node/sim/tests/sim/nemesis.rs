@@ -106,12 +106,7 @@ impl Nemesis {
             23..=36 => self.cut_allocator(world, sim),
             37..=46 => self.cut_pair(world, sim),
             47..=54 => self.cut_client(world, sim),
-            55..=66 => {
-                // A restore skips by the backup's age, so clocks that go back make it skip less than the last one.
-                if !world.plan.restores {
-                    self.step_clock(world);
-                }
-            }
+            55..=66 => self.step_clock(world),
             67..=72 => self.slow_disk(world, sim),
             73..=80 => self.transfer(world),
             81..=92 => self.kill_client(world, sim),
@@ -130,7 +125,7 @@ impl Nemesis {
     pub(crate) fn heal(&mut self, world: &World, sim: &mut Sim<'_>) {
         self.repair(world, sim, true);
         (0..world.allocators.len()).for_each(|host| set_slow(world, host, false));
-        for clock in clocks(world) {
+        for clock in clocks(world, world.allocators.len()) {
             clock.step_to(self.random.around_zero(RIGHT_MS));
         }
         world.history.record(&Event::Note("all is healed".to_owned()));
@@ -242,7 +237,8 @@ impl Nemesis {
 
     fn step_clock(&mut self, world: &World) {
         let bound = if world.plan.wild_clocks && self.random.chance(30) { WILD_STEP_MS } else { STEP_MS };
-        let clocks = clocks(world);
+        // A restore skips IDs by the backup's age. The manual asks for a repair if most allocators' clocks were wrong.
+        let clocks = clocks(world, if world.plan.restores { 1 } else { world.allocators.len() });
         let offset_ms = self.random.around_zero(bound);
         note(world, format!("a clock is now wrong by {offset_ms} ms"));
         self.random.pick(&clocks).step_to(offset_ms);
@@ -297,8 +293,9 @@ fn set_slow(world: &World, host: usize, slow: bool) {
     }
 }
 
-fn clocks(world: &World) -> Vec<Arc<crate::clock::SimClock>> {
+/// The clocks that can be set, of all holders and of the first `allocators` allocators.
+fn clocks(world: &World, allocators: usize) -> Vec<Arc<crate::clock::SimClock>> {
     let always_wrong = usize::from(world.plan.wrong_clock_ms.is_some());
-    let allocators = world.allocators.iter().skip(always_wrong).map(|host| Arc::clone(&host.clock));
+    let allocators = world.allocators.iter().take(allocators).skip(always_wrong).map(|host| Arc::clone(&host.clock));
     allocators.chain(world.holders.iter().map(|host| Arc::clone(&host.clock))).collect()
 }
