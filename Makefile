@@ -86,7 +86,7 @@ fix:
 	cargo clippy -p stint-loadtest --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt --all
 
-## Simulates a cluster of allocators with 200 seeds for safety and as many for liveness. More: make sim SEEDS=2000
+## Simulates a cluster of allocators with 200 seeds for safety, 200 for liveness and 40 for order. More: make sim SEEDS=2000
 sim:
 	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test --test sim every_seed_keeps_every_invariant -- --exact --nocapture
 

@@ -171,8 +171,18 @@ impl HolderHost {
 
     /// Draws IDs of the periodic, compact, scrambled and pattern namespaces; never returns.
     async fn draw_kinds(&self, process: u64, ids: &RaftIds, mut random: Random) {
-        for what in kinds::ALL.into_iter().cycle() {
-            self.pause(&mut random).await;
+        if self.plan.sickness.is_none() {
+            return self.draw_in_turn(&kinds::ALL, process, ids, random).await;
+        }
+        // Each kind has its own deadline, so none may wait for the others. On slow links, one draw takes seconds.
+        join_all(kinds::ALL.chunks(1).map(|kind| self.draw_in_turn(kind, process, ids, random.fork()))).await;
+    }
+
+    async fn draw_in_turn(&self, turns: &[&'static str], process: u64, ids: &RaftIds, mut random: Random) {
+        for &what in turns.iter().cycle() {
+            for _ in 0..kinds::ALL.len() / turns.len() {
+                self.pause(&mut random).await;
+            }
             let namespace = kinds::pick(what, &mut random);
             if what == kinds::COMPACT {
                 self.history.record(&Event::WantsOrdered { process, namespace: namespace.clone() });
@@ -186,7 +196,11 @@ impl HolderHost {
     /// Draws IDs of one ordered namespace, or of both in one call; never returns.
     async fn draw_ordered(&self, process: u64, ids: &RaftIds, mut random: Random) {
         loop {
-            self.pause(&mut random).await;
+            if self.plan.has_rival_leaders {
+                sleep(random.ms(20..=150)).await;
+            } else {
+                self.pause(&mut random).await;
+            }
             let count = if random.chance(3) { 200_000 } else { random.between(1..=3) };
             let draw = |what: &'static str| async move {
                 let namespace = kinds::name(what);

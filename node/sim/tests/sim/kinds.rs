@@ -8,6 +8,7 @@ use stint_idgen::allocator::{
 };
 use stint_idgen::scramble::ScrambleKey;
 
+use crate::plan::Plan;
 use crate::random::Random;
 
 pub(crate) const PERIODIC: &str = "periodic";
@@ -35,9 +36,10 @@ pub(crate) fn name(text: &str) -> NamespaceName {
 }
 
 /// The commands that create these namespaces and the pattern.
-pub(crate) fn create(random: &mut Random) -> [Command; 6] {
+pub(crate) fn create(plan: &Plan, random: &mut Random) -> [Command; 6] {
     let key = ScrambleKey::from_bytes(u128::from(random.next()).to_le_bytes());
-    let max_block = random.between(5..=60);
+    // No window is larger than this. A former leader must have IDs left in it.
+    let max_block = if plan.has_rival_leaders { 1_000 } else { random.between(5..=60) };
     let shaped = |text: &str, shape, key| Command::CreateShapedNamespace {
         name: name(text),
         shape,

@@ -20,7 +20,7 @@ mod raw;
 mod seeds;
 mod world;
 
-/// How many seeds check safety, and how many check liveness, unless `STINT_SIM_SEEDS` is set.
+/// How many seeds check safety, and how many check liveness, unless `STINT_SIM_SEEDS` is set. A fifth as many check order.
 const SEEDS: u64 = 25;
 /// How many seeds run twice.
 const REPLAYED: u64 = 2;
@@ -33,7 +33,8 @@ fn every_seed_keeps_every_invariant() {
     }
     let count = seeds::configured_count().unwrap_or(SEEDS);
     let for_liveness = world::FIRST_FOR_LIVENESS..world::FIRST_FOR_LIVENESS + count;
-    seeds::all((1..=count).chain(for_liveness), |seed| {
+    let for_order = world::FIRST_FOR_ORDER..world::FIRST_FOR_ORDER + count.div_ceil(5);
+    seeds::all((1..=count).chain(for_order).chain(for_liveness), |seed| {
         println!("{}", seeds::run_in_child(seed)?);
         Ok(())
     });

@@ -4,6 +4,7 @@
 mod backup;
 mod lasting;
 mod member_changes;
+mod rivals;
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

@@ -79,7 +79,7 @@ impl Operator {
         for (name, spec) in &self.plan.namespaces {
             submit_until_answered(&allocator, Command::CreateNamespace { name: name.clone(), spec: *spec }).await;
         }
-        for command in kinds::create(&mut random) {
+        for command in kinds::create(&self.plan, &mut random) {
             submit_until_answered(&allocator, command).await;
         }
         if let Some(left) = self.plan.workers_left {

@@ -42,6 +42,8 @@ pub(crate) struct Plan {
     pub(crate) wrong_clock_ms: Option<i64>,
     /// The permanent fault of a run that checks liveness. That run has none of the plan's other faults.
     pub(crate) sickness: Option<Sickness>,
+    /// Whether the nodes draw only ordered IDs, and the only faults are changes of the leader.
+    pub(crate) has_rival_leaders: bool,
 }
 
 /// A fault that never ends.
@@ -86,6 +88,7 @@ impl Plan {
             losses: random.chance(40),
             wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),
             sickness: None,
+            has_rival_leaders: false,
         };
         // No restores together with large clock jumps: after a restore, a worker ID's next lease begins at once by the
         // allocators' clocks, so these must be about right.
@@ -103,6 +106,12 @@ impl Plan {
             _ => Sickness::Minority,
         });
         Self { sickness, wild_clocks: false, workers_left: None, wrong_clock_ms: None, ..Self::draw(random) }
+    }
+
+    /// A plan that checks the order of IDs from windows.
+    pub(crate) fn draw_for_order(random: &mut Random) -> Self {
+        let chaos = Duration::from_secs(20);
+        Self { has_rival_leaders: true, chaos, workers_left: None, ..Self::draw(random) }
     }
 
     /// The shortest round trip.

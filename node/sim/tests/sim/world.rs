@@ -24,6 +24,8 @@ use crate::raw::{GRANTS, RawHost};
 
 /// The seeds from this one on check liveness.
 pub(crate) const FIRST_FOR_LIVENESS: u64 = 2_000_001;
+/// The seeds from this one on check the order of IDs from windows.
+pub(crate) const FIRST_FOR_ORDER: u64 = 3_000_001;
 /// One step of the simulation, which is also the resolution of the network's time.
 const TICK: Duration = Duration::from_millis(4);
 /// How many steps lie between two observations of the members. Every tenth observation also compares their states.
@@ -60,10 +62,10 @@ pub(crate) struct World {
 /// Runs one seed. Every event is written to the file `trace`, if there is one.
 pub(crate) fn run(seed: u64, trace: Option<&str>) -> Outcome {
     let mut random = Random::of(seed);
-    let plan = Arc::new(if seed >= FIRST_FOR_LIVENESS {
-        Plan::draw_for_liveness(&mut random)
-    } else {
-        Plan::draw(&mut random)
+    let plan = Arc::new(match seed {
+        ..FIRST_FOR_LIVENESS => Plan::draw(&mut random),
+        FIRST_FOR_LIVENESS..FIRST_FOR_ORDER => Plan::draw_for_liveness(&mut random),
+        FIRST_FOR_ORDER.. => Plan::draw_for_order(&mut random),
     });
     let mut sim = turmoil::Builder::new()
         .rng_seed(random.next())
@@ -79,6 +81,7 @@ pub(crate) fn run(seed: u64, trace: Option<&str>) -> Outcome {
     world.register(&mut sim);
     let violation = match world.plan.sickness {
         Some(sickness) => world.drive_sick(&mut sim, sickness, random.fork()).err(),
+        None if world.plan.has_rival_leaders => world.drive_rivals(&mut sim, Nemesis::new(&world, random.fork())).err(),
         None => world.drive(&mut sim, Nemesis::new(&world, random.fork())).err(),
     };
     let (trace, elapsed) = (world.history.trace(), sim.elapsed());
@@ -159,6 +162,23 @@ impl World {
             })?;
         }
         self.history.end();
+        self.history.violation().map_or(Ok(()), Err)
+    }
+
+    /// Runs a cluster whose leaders replace each other.
+    fn drive_rivals(&self, sim: &mut Sim<'_>, mut nemesis: Nemesis) -> Result<(), Violation> {
+        // A leader that is cut off can't commit other requests, and those for ordered IDs would wait behind them.
+        self.quiet.store(true, Ordering::Relaxed);
+        self.until(sim, READY_WITHIN, "the cluster is ready", |_, _| self.operator.is_ready())?;
+        let calm_at = sim.elapsed() + self.plan.chaos;
+        self.until(sim, Duration::MAX, "the nemesis stops", |sim, _| {
+            nemesis.replace_leaders(self, sim);
+            sim.elapsed() >= calm_at
+        })?;
+        nemesis.heal(self, sim);
+        self.until(sim, self.plan.served_within(), "every node has received ordered IDs", |_, _| {
+            self.plan.holders.iter().all(|host| self.history.served(host, kinds::ORDERED[0]) > Some(calm_at))
+        })?;
         self.history.violation().map_or(Ok(()), Err)
     }
 
