@@ -10,7 +10,7 @@ use crate::support::fleet::on_both_databases;
 use crate::support::short_domains::register;
 
 const URL: &str = "https://example.com/";
-const ALPHABET: &str = "23456789abcdefghjkmnpqrstuvwxyz";
+const ALPHABET: &str = "23456789bcdfghjkmnpqrstvwxz";
 
 #[tokio::test]
 async fn each_request_gets_a_new_readable_name_and_a_repeated_one_gets_the_same() {

@@ -8,7 +8,7 @@ use stint_model::ports::link_store::Sharing;
 
 use super::{CreateError, CreateLinks, CreateRequest, CreatedLink};
 
-/// With half of all names taken, one request in four billion runs out of attempts. With 90 %, one in 30 does.
+/// With half of all names taken, one request in three billion runs out of attempts. With 90 %, one in 30 does.
 const ATTEMPTS: usize = 32;
 
 impl CreateLinks {

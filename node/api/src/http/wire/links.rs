@@ -51,7 +51,7 @@ pub struct CreateLinkRequest {
     #[schema(min_length = 1, max_length = 64, example = "summer1")]
     pub(crate) alias: Option<String>,
     /// Instead of `alias`: generates an alias of this length that is easy to read aloud, in lower case and without
-    /// `0 o 1 l i`. Short aliases can be guessed. This needs an API key.
+    /// vowels or `0 1 l`. Short aliases can be guessed. This needs an API key.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 4, maximum = 16, example = json!(null))]
     pub alias_length: Option<i64>,
