@@ -137,3 +137,17 @@ async fn a_form_of_an_earlier_release_keeps_the_preview_and_the_status() {
         assert_eq!([&link["redirect_status"], &link["social"]["title"]], expected.each_ref());
     }
 }
+
+#[tokio::test]
+async fn a_preview_has_the_requested_name_and_no_other() {
+    let node = TestNode::start().await;
+    let link = json!({ "url": URL, "alias": "internal", "other_names": ["früh"], "forward_path": true,
+        "social": { "description": "A" } });
+    node.client().create(&link).await;
+    for (end, kept) in [("", ""), (").", ""), ("/a%20b?c=d", "/a%20b?c=d")] {
+        let page = node.visitor().get_with(&format!("/fr%C3%BCh{end}"), &SLACK).await;
+        assert!(between(&page, "og:title\" content=\"", '"').ends_with("/früh"), "{page:?}");
+        assert!(between(&page, "og:url\" content=\"", '"').ends_with(&format!("/fr%C3%BCh{kept}")), "{page:?}");
+        assert!(!page.text().contains("internal"), "{page:?}");
+    }
+}

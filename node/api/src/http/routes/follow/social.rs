@@ -8,7 +8,9 @@ use askama::Template;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
+use percent_encoding::percent_decode_str;
 use stint_clicks::Target;
+use stint_model::domain::alias::trim_punctuation;
 use stint_model::domain::link::Link;
 use stint_model::domain::social::ImageUrl;
 use stint_service::resolve::Follow;
@@ -85,15 +87,18 @@ impl Attempt<'_> {
         count(self.api, Some(&follow));
         self.record(Target::Link(Arc::clone(link)), link.content_or_blank().url.query());
 
-        let code = self.api.code(link);
-        let short_url = self.api.short_url(link.domain(), &code);
+        // The link's other names may be meant for other readers, so the page has only the requested one.
+        let path = self.request.uri.path().trim_start_matches('/');
+        let name = percent_decode_str(path.strip_suffix(rest).unwrap_or(path)).decode_utf8_lossy();
+        let name = trim_punctuation(&name);
+        let short_url = self.api.short_url(link.domain(), name);
         let [title, description, image] = link.options().social.texts();
         let is_blocked =
             |image: &ImageUrl| matches!(self.api.targets.check(image.url()), Err(TargetRefusal::Blocked(_)));
         let image = image.filter(|_| !link.options().social.image.as_ref().is_some_and(is_blocked));
         // Social networks may send readers to `og:url`, so it must include the shared URL's path and query.
         let query = self.request.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-        let url = format!("{}{rest}{query}", self.api.encoded_short_url(link.domain(), &code));
+        let url = format!("{}{rest}{query}", self.api.encoded_short_url(link.domain(), name));
         let title = title.unwrap_or(without_scheme(&short_url));
         let mut response = page(StatusCode::OK, &SocialPage { title, description, image, url });
         vary_by_agent(&mut response);
