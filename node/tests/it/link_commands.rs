@@ -75,3 +75,17 @@ async fn exports_keep_previews_and_statuses_and_an_update_changes_only_its_colum
         assert_eq!(link["redirect_status"], 308);
     }
 }
+
+#[tokio::test]
+async fn disabling_a_disabled_link_keeps_its_reason_and_its_status() {
+    let dir = tempfile::tempdir().unwrap();
+    let program = Program::start(dir.path()).await;
+    links(&program, "create a.example --alias sale").await;
+    let disabled = json!({ "status": 451, "reason": "Court order" });
+    program.client().patch(PATH, &json!({ "disabled": disabled })).await;
+    for line in ["update sale --disable", "update sale --disable --title New"] {
+        assert!(links(&program, line).await.trim().ends_with("/sale"));
+        assert_eq!(program.client().get(PATH).await.json()["disabled"], disabled, "{line}");
+    }
+    assert_eq!(program.client().get(PATH).await.json()["title"], "New");
+}

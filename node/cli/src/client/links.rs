@@ -4,7 +4,7 @@ mod address;
 mod body;
 
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Map, json};
 use stint_import::host_in;
 use stint_model::ports::entropy::{OsEntropy, random_128};
 use url::form_urlencoded::Serializer;
@@ -124,11 +124,29 @@ pub(super) async fn update(
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
-    let request = body::for_update(args)?;
+    let mut request = body::for_update(args)?;
     let client = connection.client(BRIEF)?;
     let (path, query) = address_of(&client, &args.which.link, args.which.domain.as_deref(), connection).await?;
-    let link: Record = client.json(&Call::patch(format!("{path}{query}"), &request)).await?;
+    let address = format!("{path}{query}");
+    let disabled = if args.disable { find_disabled(&client, &address).await? } else { None };
+    // Disabling a link again would replace its reason and its status.
+    if let (Some(_), Some(fields)) = (&disabled, request.as_object_mut()) {
+        fields.remove("disabled");
+    }
+    let link: Record = match disabled {
+        Some(link) if request.as_object().is_some_and(Map::is_empty) => link,
+        _ => client.json(&Call::patch(address, &request)).await?,
+    };
     if args.json { console.print(link) } else { console.print(link.text("short_url")) }
+}
+
+/// The link at this address, if it is disabled. Also `None` if the API key is write-only.
+async fn find_disabled(client: &ApiClient, address: &str) -> Result<Option<Record>, ClientError> {
+    match client.json::<Record>(&Call::get(address)).await {
+        Ok(link) => Ok(link.get("disabled").is_some().then_some(link)),
+        Err(error) if error.status() == Some(403) => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 pub(super) async fn move_to_bin(
