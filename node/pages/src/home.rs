@@ -123,15 +123,15 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {
         domain_choice::choose_default(&api, &session.permit()?, &home.editor.form.domain).await?;
     }
-    let (form, several) = (&home.editor.form, several::split(&home.editor.form.url));
-    if !form.more.is_empty() {
+    let several = several::split(&home.editor.form.url);
+    if !home.editor.form.more.is_empty() {
         return Ok(page(StatusCode::OK, &home));
     }
     if several.len() > 1 && submission.single.is_empty() {
         return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &Home { several, ..home }));
     }
     let creating = async {
-        let request = form.creation(&home.editor.zone)?.by_person(home.is_separate);
+        let request = home.editor.creation()?.by_person(home.is_separate);
         create(&api, creator.author, &submission.headers(&fields), request).await
     };
     let outcome = match creating.await {

@@ -54,6 +54,8 @@ pub(super) struct LinkForm {
     pub(super) expires_time: String,
     pub(super) max_visits: String,
     pub(super) password: String,
+    /// Not empty if a password was entered before the form was shown again. No page shows a password.
+    pub(super) password_again: String,
     pub(super) remove_password: String,
     pub(super) forward_query: String,
     pub(super) forward_path: String,
@@ -78,6 +80,8 @@ pub(super) struct LinkForm {
     pub(super) version: Option<i64>,
     /// A hash of each field's initial value, to detect edits. The values themselves would double the form's size.
     pub(super) shown: String,
+    /// For a duplicate: the target of the original, to tell copied UTM fields from edited ones.
+    pub(super) original_url: String,
 }
 
 impl LinkForm {
@@ -139,9 +143,10 @@ impl LinkForm {
 
     /// The form for a new link that is like this one, except for its names.
     pub(super) fn duplicate(link: &Link, domain: String, zone: &Zone) -> Self {
-        let mut form = Self { domain, ..Self::of(String::new(), link, zone) };
+        let original_url = link.content_or_blank().url.as_str().to_owned();
+        let mut form = Self { domain, original_url, ..Self::of(String::new(), link, zone) };
         // Remove the original's UTM parameters from the redirect rules' targets, so that they get the duplicate's.
-        form.set_rows(form.rows_to_save(link.content_or_blank().url.as_str(), &form.url));
+        form.set_rows(form.rows_to_save(&form.original_url, &form.url));
         form
     }
 
@@ -174,10 +179,12 @@ impl LinkForm {
             domain: _,
             zone: _,
             password: _,
+            password_again: _,
             remove_password: _,
             more: _,
             version: _,
             shown: _,
+            original_url: _,
             rule_url: _,
             rule_devices: _,
             rule_languages: _,
@@ -284,17 +291,25 @@ impl LinkForm {
                 std::mem::swap(typed, current);
             }
         }
-        let Self { other_names, password, remove_password, .. } = self;
-        (Self { other_names, password, remove_password, ..newer }, contested)
+        let Self { other_names, password, password_again, remove_password, .. } = self;
+        (Self { other_names, password, password_again, remove_password, ..newer }, contested)
     }
 
     fn campaign(&self) -> [&str; 5] {
         [&self.utm_campaign, &self.utm_source, &self.utm_medium, &self.utm_term, &self.utm_content].map(|it| it.trim())
     }
 
+    /// Whether the user has entered a password, now or before the form was shown again.
+    pub(super) const fn wants_password(&self) -> bool {
+        !self.password.is_empty() || !self.password_again.is_empty()
+    }
+
     /// The request for a new link.
     pub(super) fn creation(&self, zone: &Zone) -> Result<CreateLinkRequest, Problem> {
-        let mut request = CreateLinkRequest::from_change(self.change(&Self::default(), zone)?);
+        let (old_url, copied) = campaign::split(&self.original_url);
+        let copied = copied.each_ref().map(String::as_str);
+        let target = campaign::target(unwrapped(&self.url), self.campaign(), &old_url, copied);
+        let mut request = CreateLinkRequest::from_change(self.change_with_target(target, &Self::default(), zone)?);
         request.domain = given(&self.domain);
         if given(&self.alias).is_none() {
             request.alias_length = number("alias_length", given(&self.alias_length))?;
@@ -305,7 +320,15 @@ impl LinkForm {
     /// An update with only the fields that differ from `before`. Sending unedited fields could reorder the target's
     /// parameters, drop the seconds of the expiry, or fail because the expiry has passed.
     pub(super) fn change(&self, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
+        let target = campaign::target(unwrapped(&self.url), self.campaign(), &before.url, before.campaign());
+        self.change_with_target(target, before, zone)
+    }
+
+    fn change_with_target(&self, target: String, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
         self.check_rows(before)?;
+        if !self.password_again.is_empty() && given(&self.password).is_none() {
+            return Err(wrong("password", "enter the password again"));
+        }
         let changed = |now: &str, before: &str| (now.trim() != before.trim()).then(|| given(now));
         let toggled = |now: &str, before: &str| (now.is_empty() != before.is_empty()).then_some(Some(!now.is_empty()));
         let moment = |moment: Moment, now: [&String; 2], before: [&String; 2]| {
@@ -321,7 +344,6 @@ impl LinkForm {
             image: changed(&self.social_image, &before.social_image),
         };
         let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();
-        let target = campaign::target(unwrapped(&self.url), self.campaign(), &before.url, before.campaign());
         let rows = self.rows_to_save(&campaign::join(&before.url, before.campaign()), &target);
         let (start, end) = ([&self.valid_from, &self.valid_time], [&self.expires_at, &self.expires_time]);
         Ok(UpdateLinkRequest {

@@ -153,3 +153,21 @@ async fn only_the_duplicate_of_a_protected_link_speaks_of_an_original() {
     let form = [("url", "https://example.com/other"), ("alias", "locked"), ("password", "*")];
     assert!(browser.submit("/ui/new", &form).await.text().contains("Not saved. Enter it again."));
 }
+
+#[tokio::test]
+async fn the_server_requires_the_password_of_a_duplicate_and_one_that_was_entered_before() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    for field in ["password", "password_again"] {
+        let page = browser.submit("/ui/new", &[("more", "rules"), (field, "yes")]).await;
+        assert!(page.text().contains("name=\"password_again\""), "{page:?}");
+    }
+    for (field, advice) in [("needs_password", "enter one for its duplicate"), ("password_again", "password again")] {
+        for password in ["", " "] {
+            let form = [("url", "https://example.com/"), (field, "yes"), ("password", password)];
+            let page = browser.submit("/ui/new", &form).await;
+            assert!(page.status == 422 && page.text().contains(advice), "{page:?}");
+        }
+    }
+    assert_eq!(shop.get("/api/v1/links").await.json()["links"], json!([]));
+}

@@ -4,9 +4,10 @@ use stint_api::http::error::Problem;
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
+use stint_api::http::wire::links::CreateLinkRequest;
 
-use super::LinkForm;
 use super::rules::Row;
+use super::{LinkForm, given, wrong};
 use crate::domain_choice::Choice;
 
 /// A page that includes `link_form.html` has a field `editor` of this type.
@@ -81,6 +82,27 @@ impl Editor {
         self.is_new && self.has_password
     }
 
+    /// The request for a new link.
+    pub(crate) fn creation(&self) -> Result<CreateLinkRequest, Problem> {
+        if self.needs_password() && given(&self.form.password).is_none() {
+            return Err(wrong("password", "the original has a password, so enter one for its duplicate"));
+        }
+        self.form.creation(&self.zone)
+    }
+
+    /// For a duplicate: names the options that still show the original's content after its target is replaced.
+    pub(crate) fn copied_options(&self) -> Option<&'static str> {
+        if self.form.original_url.is_empty() {
+            return None;
+        }
+        match (self.shows_social(), !self.form.filled_rows().is_empty()) {
+            (true, true) => Some("the preview in chats and the other targets"),
+            (true, false) => Some("the preview in chats"),
+            (false, true) => Some("the other targets"),
+            (false, false) => None,
+        }
+    }
+
     /// Whether the fields for the social preview are in use.
     pub(crate) fn shows_social(&self) -> bool {
         [&self.form.social_title, &self.form.social_description, &self.form.social_image]
@@ -99,7 +121,7 @@ impl Editor {
         has_value
             || self.shows_rules()
             || !self.form.more.is_empty()
-            || !self.form.password.is_empty()
+            || self.form.wants_password()
             || self.needs_password()
     }
 }

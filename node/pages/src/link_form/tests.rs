@@ -106,3 +106,17 @@ fn a_stale_form_keeps_the_rules_that_somebody_else_has_saved() {
     assert!(!newer.rows().is_empty() && contested.is_empty(), "{contested:?}");
     assert_eq!((merged.rows(), &*merged.title), (newer.rows(), "Mine"));
 }
+
+#[test]
+fn a_pasted_campaign_replaces_the_unedited_fields_of_a_duplicate() {
+    let original = "original_url=a.example%3Futm_campaign%3Dspring%26utm_source%3Dmail&utm_campaign=spring";
+    for (pasted, source, expected) in [
+        ("", "mail", "utm_campaign=spring&utm_source=mail"),
+        ("?utm_campaign=summer", "mail", "utm_campaign=summer"),
+        ("?utm_campaign=summer", "post", "utm_campaign=summer&utm_source=post"),
+        ("?utm_source=radio", "mail", "utm_source=radio&utm_campaign=spring"),
+    ] {
+        let request = created(&format!("{original}&utm_source={source}&url=b.example/{pasted}"));
+        assert_eq!(request["url"], format!("b.example/?{expected}"));
+    }
+}
