@@ -171,3 +171,25 @@ async fn the_server_requires_the_password_of_a_duplicate_and_one_that_was_entere
     }
     assert_eq!(shop.get("/api/v1/links").await.json()["links"], json!([]));
 }
+
+#[tokio::test]
+async fn the_offer_to_import_a_pasted_list_names_the_options_that_it_leaves_out() {
+    let node = TestNode::start().await;
+    let (mut browser, _) = Browser::of_shop(&node.client()).await;
+    let list = ("url", "https://a.example/ https://b.example/");
+    let plain = browser.submit("/ui/new", &[list]).await;
+    assert!(plain.text().contains("Import them all") && plain.text().contains("\"options\" open hidden"), "{plain:?}");
+    for (field, value, name) in [
+        ("password", "sesame", "password"),
+        ("needs_password", "yes", "password"),
+        ("expires_at", "2040-01-01", "expiry"),
+        ("tags", "a", "tags"),
+        ("max_visits", "1", "visit limit"),
+        ("utm_source", "mail", "campaign"),
+        ("redirect_status", "301", "redirect type"),
+    ] {
+        let page = browser.submit("/ui/new", &[list, (field, value)]).await;
+        assert_eq!(between(&page, "leaves out the options below: ", '.'), name);
+        assert!(!page.text().contains("Import them all") && !page.text().contains("sesame"), "{page:?}");
+    }
+}

@@ -103,6 +103,28 @@ impl Editor {
         }
     }
 
+    /// Names the options that are filled in, such as `tags, password`. The domain doesn't count.
+    pub(crate) fn filled_options(&self) -> String {
+        let form = &self.form;
+        let any = |texts: &[&String]| texts.iter().any(|text| !text.trim().is_empty());
+        let options = [
+            ("names", any(&[&form.alias, &form.alias_length, &form.other_names])),
+            ("title", any(&[&form.title])),
+            ("tags", any(&[&form.tags])),
+            ("notes", !form.typed_notes().is_empty()),
+            ("campaign", form.campaign().iter().any(|value| !value.is_empty())),
+            ("start", any(&[&form.valid_from, &form.valid_time])),
+            ("expiry", any(&[&form.expires_at, &form.expires_time])),
+            ("visit limit", any(&[&form.max_visits])),
+            ("password", form.wants_password() || self.needs_password()),
+            ("preview in chats", self.shows_social()),
+            ("other targets", !form.filled_rows().is_empty()),
+            ("passing on the query or path", any(&[&form.forward_query, &form.forward_path])),
+            ("redirect type", !form.chosen_status().is_empty()),
+        ];
+        options.into_iter().filter_map(|(name, is_filled)| is_filled.then_some(name)).collect::<Vec<_>>().join(", ")
+    }
+
     /// Whether the fields for the social preview are in use.
     pub(crate) fn shows_social(&self) -> bool {
         [&self.form.social_title, &self.form.social_description, &self.form.social_image]
@@ -117,11 +139,6 @@ impl Editor {
 
     /// Whether to expand the options: the user has filled in more than the target, or has asked for more fields.
     pub(crate) fn shows_options(&self) -> bool {
-        let has_value = self.form.clone().values().into_iter().skip(1).any(|(_, value)| !value.is_empty());
-        has_value
-            || self.shows_rules()
-            || !self.form.more.is_empty()
-            || self.form.wants_password()
-            || self.needs_password()
+        !self.filled_options().is_empty() || self.shows_rules() || !self.form.more.is_empty()
     }
 }
