@@ -82,3 +82,16 @@ async fn an_action_names_the_links_that_failed_and_leaves_the_version_of_those_t
     let handing = [("do", "hand-over"), ("code", "last-link"), ("team", "admin"), ("confirmed", "yes")];
     assert_eq!(browser.submit("/ui/links", &handing).await.status, 403);
 }
+
+#[tokio::test]
+async fn a_missing_tag_is_asked_for() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    shop.create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+    for (action, question) in [("tag", "Tag this link?"), ("untag", "Untag this link?")] {
+        for more in [("tag", " , "), ("all", "yes"), ("confirmed", "yes")] {
+            let page = browser.submit("/ui/links", &[("do", action), ("code", "sale"), more]).await;
+            assert!(page.status == 200 && page.text().contains(question), "{page:?}");
+        }
+    }
+}

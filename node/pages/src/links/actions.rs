@@ -114,7 +114,9 @@ pub(super) async fn act(
 impl ActionForm {
     fn must_ask(&self, ticked: usize) -> bool {
         let is_risky = matches!(self.action, Action::Disable | Action::Delete | Action::HandOver);
-        (is_risky || self.code.len() > ticked) && self.confirmed.is_none()
+        // Enter on a tick box presses "Add tag", even if no tag was typed.
+        let lacks_tag = matches!(self.action, Action::Tag | Action::Untag) && split_tags(&self.tag).is_empty();
+        lacks_tag || ((is_risky || self.code.len() > ticked) && self.confirmed.is_none())
     }
 
     /// The action's form value, button label and past participle.
@@ -172,11 +174,11 @@ impl ActionForm {
     fn adjustment(&self) -> Result<Option<Adjustment>, Problem> {
         Ok(Some(match self.action {
             Action::Tag => {
-                let tags = self.tags()?;
+                let tags = split_tags(&self.tag);
                 Tags::parse(&tags).map_err(LinkError::Tags)?;
                 Adjustment::AddTags(tags)
             }
-            Action::Untag => Adjustment::RemoveTags(self.tags()?),
+            Action::Untag => Adjustment::RemoveTags(split_tags(&self.tag)),
             Action::Enable => Adjustment::Enable,
             Action::Disable => Adjustment::Disable(self.disabled().validate()?),
             Action::Delete | Action::Restore | Action::HandOver => return Ok(None),
@@ -210,10 +212,5 @@ impl ActionForm {
             status: self.legal.as_ref().map(|_| 451),
             reason: (!reason.is_empty()).then(|| reason.to_owned()),
         }
-    }
-
-    fn tags(&self) -> Result<Vec<String>, Problem> {
-        let tags = Some(split_tags(&self.tag)).filter(|tags| !tags.is_empty());
-        tags.ok_or_else(|| Problem::field(ProblemKind::InvalidField, "tags", "type a tag first"))
     }
 }

@@ -1,4 +1,5 @@
 //! The confirmation page for disabling, deleting or handing over links, and for changing more links than were ticked.
+//! It also asks for a missing tag.
 
 use askama::Template;
 use axum::http::StatusCode;
