@@ -1,6 +1,7 @@
 //! The pages in a real browser, as people use them.
 
 mod cors;
+mod forms;
 mod link_campaigns;
 mod link_form;
 mod marketing;

@@ -61,6 +61,8 @@ impl Chromium {
     /// Waits until the page has this element, and clicks on it.
     pub(crate) async fn click(&self, xpath: &str) {
         let element = self.find(xpath).await;
+        // The driver doesn't scroll to an element that is on the screen, but under a bar of buttons.
+        self.run("arguments[0].scrollIntoView({ block: 'nearest' })", std::slice::from_ref(&element)).await;
         self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
     }
 

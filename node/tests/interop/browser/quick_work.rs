@@ -6,7 +6,7 @@ use crate::chromium::Chromium;
 use crate::support::TestNode;
 use crate::support::short_domains::register;
 
-async fn signed_in(node: &TestNode, page: &str) -> Chromium {
+pub(super) async fn signed_in(node: &TestNode, page: &str) -> Chromium {
     let browser = Chromium::start(&node.node.public_url).await;
     browser.open(&format!("/login?next={page}")).await;
     browser.sign_in(&node.key).await;
