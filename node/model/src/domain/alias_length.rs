@@ -5,8 +5,8 @@ use super::alias::Alias;
 /// Digits and lower-case letters, without `0 o 1 l i`, which people mix up, and without vowels, which form words.
 const ALPHABET: &[u8; 27] = b"23456789bcdfghjkmnpqrstvwxz";
 /// Rude words that can be read without vowels, or with the look-alikes of [`as_letter`].
-const RUDE_WORDS: &str = "anus arse ass btch cck cnt crap cum cunt dck dmn fag fap fck fcuk fgt fkn fuc fuk fux jzz kkk \
-                          kunt naz negr ngga ngr nsfw prn puss puta rape sex sht stfu suck twat wank wnk wtf xxx";
+const RUDE_WORDS: &str = "anus arse ass btch cck cnt crap cum cunt dck dmn fag fap fck fcuk fgt fkn fuc fuk fux jzz \
+                          kkk kunt naz negr ngga ngr nsfw prn puss puta rape sex sht stfu suck twat wank wnk wtf xxx";
 const MIN: u8 = 4;
 /// 16 characters use 77 of the 128 random bits, so all aliases are practically equally likely.
 const MAX: u8 = 16;
