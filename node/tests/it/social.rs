@@ -150,4 +150,6 @@ async fn a_preview_has_the_requested_name_and_no_other() {
         assert!(between(&page, "og:url\" content=\"", '"').ends_with(&format!("/fr%C3%BCh{kept}")), "{page:?}");
         assert!(!page.text().contains("internal"), "{page:?}");
     }
+    let page = Browser::new(&node.visitor()).open("/fr%C3%BCh+").await;
+    assert!(between(&page, "report?link=", '"').ends_with("fr%C3%BCh"), "{page:?}");
 }

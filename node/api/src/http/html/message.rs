@@ -83,13 +83,19 @@ struct Explanation {
     kind: ProblemKind,
 }
 
-/// Shows that a link leads this visitor to `target`.
-pub(crate) fn preview(api: &Api, domain: Option<&ShortDomain>, link: &Link, target: &TargetUrl) -> Response {
+/// Shows that a link leads this visitor to `target`. `name` is the one that the visitor has requested.
+pub(crate) fn preview(
+    api: &Api,
+    domain: Option<&ShortDomain>,
+    link: &Link,
+    name: &str,
+    target: &TargetUrl,
+) -> Response {
     let url = target.around_host();
     let host =
         if target.is_web() { target.readable_host().unwrap_or_else(|| url.1.to_owned()) } else { "an app".to_owned() };
     let (created, expires) = (day(link.created_at), link.content.as_ref().and_then(|it| it.expires_at).map(day));
-    let (has_rules, short_url) = (!link.options().rules.is_empty(), api.short_url(link.domain(), &api.code(link)));
+    let (has_rules, short_url) = (!link.options().rules.is_empty(), api.short_url(link.domain(), name));
     page(StatusCode::OK, &Preview { layout: layout(api, domain), host, url, created, expires, has_rules, short_url })
 }
 

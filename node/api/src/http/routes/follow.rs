@@ -330,7 +330,7 @@ impl Attempt<'_> {
         };
         if !wants_json(&self.request.headers) {
             let domain = self.api.short_domains.of_request(self.host);
-            return Ok(Some(message::preview(self.api, domain.as_deref(), &link, url)));
+            return Ok(Some(message::preview(self.api, domain.as_deref(), &link, self.name, url)));
         }
         let preview = LinkPreview {
             code: self.name.to_owned(),
