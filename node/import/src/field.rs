@@ -199,6 +199,26 @@ impl Field {
         self.to_string().replace("social_", "social.")
     }
 
+    /// Whether the cells are free text.
+    pub(crate) const fn is_text(self) -> bool {
+        matches!(self, Self::Title | Self::Notes | Self::Tags | Self::SocialTitle | Self::SocialDescription)
+    }
+
+    /// Whether a second column with this field would overwrite the first, instead of adding to it.
+    pub const fn has_one_column(self) -> bool {
+        !self.is_name()
+            && !matches!(
+                self,
+                Self::Utm
+                    | Self::Password
+                    | Self::Disabled
+                    | Self::Enabled
+                    | Self::Deleted
+                    | Self::Status
+                    | Self::Ignore
+            )
+    }
+
     pub(crate) const fn is_name(self) -> bool {
         matches!(self, Self::Alias | Self::ShortUrl | Self::FormerCodes | Self::DrawnCode)
     }
@@ -230,6 +250,13 @@ pub(crate) fn plain(name: &str) -> String {
 /// The field that the user has chosen for the column `name`. The last choice wins.
 pub(crate) fn chosen(choices: &[(String, Field)], name: &str) -> Option<Field> {
     choices.iter().rfind(|(chosen, _)| plain(chosen) == plain(name)).map(|(_, field)| *field)
+}
+
+/// Adds the `newer` choices, and removes the earlier ones for the same columns.
+pub fn with_choices(mut choices: Vec<(String, Field)>, newer: &[(String, Field)]) -> Vec<(String, Field)> {
+    choices.retain(|(name, _)| chosen(newer, name).is_none());
+    choices.extend_from_slice(newer);
+    choices
 }
 
 pub(crate) fn is_among(heading: &str, words: &str) -> bool {

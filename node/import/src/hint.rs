@@ -13,6 +13,7 @@ pub enum Hint {
     NoTimeZone,
     ChooseFolder,
     ChooseSite,
+    ChooseNames,
     Update,
 }
 
@@ -37,6 +38,7 @@ impl Hint {
             Self::OtherEncoding => " (--encoding sets another)",
             Self::NoTimeZone => ", without --time-zone",
             Self::ChooseSite => ", or give such paths a host with --site https://example.com",
+            Self::ChooseNames => ", use --column 'HEADING=alias'",
             Self::Update => "; if the link is your team's, --update changes it or brings it back",
             Self::ChooseFolder => "; see --folder",
         }

@@ -18,7 +18,7 @@ mod record;
 mod refusal;
 
 pub use address::host_in;
-pub use field::{Field, UnknownField};
+pub use field::{Field, UnknownField, with_choices};
 pub use hint::{Hint, Message, Wording};
 pub use links::*;
 pub use plan::cells::DecimalMark;

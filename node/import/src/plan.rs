@@ -10,6 +10,7 @@ pub(crate) mod mapped;
 mod misfits;
 pub(crate) mod products;
 pub(crate) mod survey;
+mod targets;
 
 pub use crate::formats::database::Related;
 pub(crate) use crate::formats::records::{Content, Description, Position};

@@ -37,12 +37,9 @@ impl Record {
         self.get("alias").into_iter().chain(self.restored("drawn_code")).chain(further).filter_map(Value::as_str)
     }
 
-    /// A copy of this create request that the server only validates.
-    #[must_use]
-    pub fn as_dry_run(&self) -> Self {
-        let mut request = self.clone();
-        request.set_mode("dry_run", true);
-        request
+    /// Whether an update leaves the link's target as it is, because the row has none.
+    pub(crate) fn keeps_target(&self) -> bool {
+        self.text("url") == Some("") && self.get("mode").is_some_and(|mode| mode["needs_link"] == true)
     }
 
     pub(crate) fn set_mode(&mut self, name: &str, value: impl Into<Value>) {

@@ -84,7 +84,7 @@ impl Event {
 }
 
 /// Formats a field's JSON value for display, such as "yes" for `true`.
-fn words(field: &str, value: &Value) -> String {
+pub(super) fn words(field: &str, value: &Value) -> String {
     match (field, value) {
         ("disabled", Value::Null) | (_, Value::Bool(false)) => "no".to_owned(),
         (_, Value::Bool(true)) => "yes".to_owned(),

@@ -2,6 +2,7 @@
 //!
 //! Links are created only from a form whose preview the visitor has seen. Submitting it again creates none twice.
 
+mod differences;
 mod form;
 mod preview;
 mod reading;
@@ -26,7 +27,7 @@ use stint_api::http::html::format::number;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::{Api, RequestId};
-use stint_import::{Domains, Outcome};
+use stint_import::Domains;
 use stint_model::domain::access::Caller;
 use stint_model::domain::permit::WriteLinks;
 use stint_model::domain::timestamp::UnixMs;
@@ -34,7 +35,7 @@ use stint_model::domain::timestamp::UnixMs;
 use self::form::{MAX_INPUT, Upload};
 use self::preview::PreviewPage;
 use self::reading::{MAX_ROWS, ReadFailure, Reading};
-use super::domain_choice::open_hosts;
+use super::domain_choice::{default_host, open_hosts};
 
 pub(super) fn routes() -> Router<Arc<Api>> {
     // `Upload::read` enforces its own limit on the body's size.
@@ -98,7 +99,7 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     let _permit = api.capacity.bulk_requests.try_take(account::party(), 1)?;
     let layout = || Layout::new(api, Some(session), Section::Links);
     let begin_again = |status, list, error| Ok(page(status, &Start { layout: layout(), list, error: Some(error) }));
-    let upload = match Upload::read(api, parts, body, session).await {
+    let mut upload = match Upload::read(api, parts, body, session).await {
         Err(problem) if problem.kind() == ProblemKind::BodyTooLarge => {
             return begin_again(StatusCode::PAYLOAD_TOO_LARGE, String::new(), Start::too_large());
         }
@@ -107,16 +108,19 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     if let Some(error) = upload.mistake() {
         return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, error.to_owned());
     }
-    let (input, choices) = (upload.input.clone(), upload.choices.clone());
+    let is_first_step = upload.choices.fields().iter().all(|(name, _)| *name == "update");
     let domains = domains(api, session.identity.caller);
+    if upload.choices.domain.is_empty() && !domains.open.is_empty() {
+        let default = Some(default_host(api, session.identity.caller).await).filter(|host| !host.is_empty());
+        upload.choices.domain = default.or_else(|| domains.first.clone()).unwrap_or_default();
+    }
+    let (input, choices) = (upload.input.clone(), upload.choices.clone());
     let (known, now) = (domains.clone(), UnixMs::from_clock(api.clock.unix_ms()));
     let reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known, now)).await? {
         Err(ReadFailure::TooLarge) => {
             return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large());
         }
-        Err(ReadFailure::Unreadable { cause, names_setting: false })
-            if upload.choices.fields().iter().all(|(name, _)| *name == "update") =>
-        {
+        Err(ReadFailure::Unreadable { cause, names_setting: false }) if is_first_step => {
             return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, cause);
         }
         reading => reading,
@@ -126,7 +130,11 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     match reading {
         Ok(mut reading) if reading.doubts.is_empty() && upload.confirmed == upload.choices.fingerprint() => {
             // As in the preview, a later row gets the name if the server refuses the first row that wants it.
-            if reading.outcomes.iter().any(|it| matches!(it, Some(Outcome::Refused(refusal)) if refusal.status == 409))
+            if reading
+                .outcomes
+                .iter()
+                .flatten()
+                .any(|it| it.result.as_ref().is_err_and(|refusal| refusal.status == 409))
             {
                 results::dry_run(api, creator.clone(), &request_id, &mut reading).await;
             }

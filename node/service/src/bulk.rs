@@ -23,7 +23,7 @@ use crate::create::{Author, CreateError, CreateRequest, CreatedLink};
 use crate::creator::{Creator, Interruption};
 use crate::keys::IdentifyCallers;
 use crate::limits::{Allowance, RateLimits};
-use crate::links::{LinkError, ManageLinks, RowMode, Update};
+use crate::links::{LinkError, ManageLinks, RowMode, Update, UpdatedRow};
 
 /// How many rows are created at the same time: two of the store's largest batches, so that one fills while the other is
 /// written.
@@ -42,7 +42,7 @@ pub trait Draft: Send + Sync {
     /// All link names that the row asks for.
     fn names(&self) -> Vec<&str>;
 
-    fn mode(&self) -> RowMode;
+    fn mode(&self) -> &RowMode;
 
     fn validate(
         self,
@@ -64,19 +64,24 @@ pub struct Row<D: Draft> {
 
 /// The result of a row. Keep it small, because a request holds the results of all its rows in memory.
 pub enum Outcome<E> {
-    Done {
-        key: Key,
-        alias: Option<Alias>,
-        domain: Option<DomainId>,
-        /// Whether the link is new. For a repeated row, whether it was new the first time.
-        created: bool,
-        update: Update,
-    },
+    Done(RowLink),
+    /// The row has updated its link, but couldn't add its new names.
+    LacksNames(Box<RowLink>, E),
     /// In a dry run: the new link passed all checks.
     Accepted,
     Failed(E),
     /// Refused by the rate limit in [`Bulk::last_allowance`].
     Limited,
+}
+
+/// The link of a row.
+pub struct RowLink {
+    pub key: Key,
+    pub alias: Option<Alias>,
+    pub domain: Option<DomainId>,
+    /// Whether the link is new. For a repeated row, whether it was new the first time.
+    pub created: bool,
+    pub update: Update,
 }
 
 /// What the rows of one request share.
@@ -174,13 +179,11 @@ impl Bulk {
 
     async fn outcome<D: Draft>(&self, admitted: Option<Row<D>>) -> Outcome<D::Error> {
         let Some(row) = admitted else { return Outcome::Limited };
-        match self.create(row).await {
-            Ok(outcome) => outcome,
-            Err(error) => {
-                self.gave_up.fetch_or(D::is_outage(&error), Ordering::Relaxed);
-                Outcome::Failed(error)
-            }
+        let outcome = self.create(row).await.unwrap_or_else(Outcome::Failed);
+        if let Outcome::Failed(error) | Outcome::LacksNames(_, error) = &outcome {
+            self.gave_up.fetch_or(D::is_outage(error), Ordering::Relaxed);
         }
+        outcome
     }
 
     async fn create<D: Draft>(&self, row: Row<D>) -> Result<Outcome<D::Error>, D::Error> {
@@ -188,13 +191,13 @@ impl Bulk {
         let _names = self.names.take(draft.names()).await;
         self.check_available()?;
         let idempotency_key = self.idempotency_key.as_ref().map(|key| row_key(key, row.number));
-        let mode = draft.mode();
+        let mode = draft.mode().clone();
         let request = draft.validate(self.creator.author, idempotency_key).await?;
         let _hashing = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
         if request.password.is_some() {
             self.check_sender().await?;
         }
-        let done = |link: &Link, created, update| Outcome::Done {
+        let done = |link: &Link, created, update| RowLink {
             key: link.key,
             alias: link.alias.clone(),
             domain: link.domain(),
@@ -202,9 +205,16 @@ impl Bulk {
             update,
         };
         if mode.update.is_some()
-            && let Some((link, update)) = Box::pin(self.update::<D>(&request, mode)).await?
+            && let Some(UpdatedRow { link, update, names_error }) = Box::pin(self.update::<D>(&request, &mode)).await?
         {
-            return Ok(done(&link, false, update));
+            let link = done(&link, false, update);
+            return Ok(match names_error {
+                Some(error) => Outcome::LacksNames(Box::new(link), error.into()),
+                None => Outcome::Done(link),
+            });
+        }
+        if mode.needs_link {
+            return Err(LinkError::NoLinkToUpdate.into());
         }
         if mode.needs_password {
             return Err(LinkError::NoPassword.into());
@@ -215,14 +225,10 @@ impl Bulk {
         }
         let CreatedLink { link, created } =
             self.links.create.create(self.creator.author, CreateRequest { is_bulk: true, ..request }).await?;
-        Ok(done(&link, created, Update::default()))
+        Ok(Outcome::Done(done(&link, created, Update::default())))
     }
 
-    async fn update<D: Draft>(
-        &self,
-        request: &CreateRequest,
-        mode: RowMode,
-    ) -> Result<Option<(Link, Update)>, D::Error> {
+    async fn update<D: Draft>(&self, request: &CreateRequest, mode: &RowMode) -> Result<Option<UpdatedRow>, D::Error> {
         let _permit = self.updating.acquire().await;
         self.check_available()?;
         let writer = self.creator.writer::<D::Error>(&self.callers).await?;

@@ -2,6 +2,7 @@
 
 mod adjust;
 mod bin;
+mod field_set;
 mod hand_over;
 mod history;
 mod reset;
@@ -30,9 +31,11 @@ use stint_tasks::batch::BatchError;
 
 pub use self::adjust::Adjustment;
 pub use self::bin::may_restore;
+pub use self::field_set::FieldSet;
 pub use self::hand_over::HandOverRefusal;
 pub use self::history::LinkHistory;
-pub use self::update_row::{FieldSet, RowMode, Update};
+pub(crate) use self::update_row::UpdatedRow;
+pub use self::update_row::{RowMode, Update, UpdateDetails};
 use super::audit::AuditLog;
 use super::create::{CreateError, CreateLinks};
 use super::edits::Edits;
@@ -76,6 +79,14 @@ pub enum LinkError {
     WouldLoop,
     #[error("the link would lack its password, which the file doesn't have; put it into a column `password`")]
     NoPassword,
+    #[error("your team has no link with this name, or has deleted it")]
+    NoLinkToUpdate,
+    /// A row of an update has the name `other` too, which shows that it describes another link.
+    #[error(
+        "the row is for `{name}`, but `{other}` in it is another of your team's links; an update renames no link, so \
+         do that in the link's settings, or remove one of the two names from the row"
+    )]
+    RowOfOtherLink { name: Alias, other: Alias },
     #[error(transparent)]
     HandOver(#[from] HandOverRefusal),
     #[error("the change is invalid")]

@@ -11,6 +11,7 @@ mod quick_work;
 mod reports;
 mod selecting;
 mod short_domains;
+mod updates;
 
 use serde_json::json;
 
@@ -290,6 +291,8 @@ async fn inspect_import(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     browser.press("Import 3 links").await;
     browser.sees("Imported 3 links").await;
     inspect("the results of an import").await;
+    updates::preview(browser, &format!("short_url,url,title\nold.test/{long},https://example.com/{long},\n")).await;
+    inspect("the preview of an update").await;
 }
 
 /// Goes through the pages about people, with the longest names. Afterwards, a new operator is signed in.

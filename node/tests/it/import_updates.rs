@@ -1,5 +1,7 @@
 //! `stint links import --update` corrects the team's links, and doesn't remove their protection by accident.
 
+mod saved_table;
+
 use serde_json::json;
 
 use crate::import_products::import;
@@ -30,7 +32,7 @@ async fn a_wrong_import_is_redone_whether_its_links_are_live_in_the_bin_or_erase
 
     let (_, shown, _) = update(&node, file, &["--dry-run"]).await;
     assert!(shown.contains("5 would be imported (1 changed, 2 brought back), 0 refused"), "{shown}");
-    assert!(shown.find("/erased: was deleted").unwrap() < shown.find("/live: new target").unwrap(), "{shown}");
+    assert!(shown.find("/erased: was deleted").unwrap() < shown.find("/live: changed").unwrap(), "{shown}");
     assert_eq!(targets().await, ["wrong", "410", "410", "404"]);
 
     let (code, total, said) = update(&node, file, &[]).await;
@@ -102,10 +104,37 @@ async fn a_row_that_points_at_another_or_is_deleted_changes_nothing_that_the_dry
     for flags in [&["--dry-run"][..], &[]] {
         let (_, shown, said) = update(&node, file, flags).await;
         let all = shown + &said;
-        for text in
-            ["/menu: new target", "lacks the name `fair`", "1 changed", "1 refused", "an import deletes no link"]
-        {
+        for text in ["/menu: changed", "lacks the name `fair`", "1 changed", "1 refused", "an import deletes no link"] {
             assert!(all.contains(text), "{text}: {all}");
         }
     }
+}
+
+#[tokio::test]
+async fn only_a_key_that_may_read_links_sees_their_old_values() {
+    let node = TestNode::start().await;
+    let reader = node.client_of("hr", &LINKS).await;
+    reader.create(&json!({ "url": "https://example.com/", "alias": "pay", "max_visits": 3 })).await;
+    reader.patch("/api/v1/links/pay", &json!({ "notes": "Secret" })).await;
+    let mode = json!({ "update": ["notes"], "needs_link": true, "dry_run": true });
+    let rows = json!([{ "url": "", "alias": "pay", "mode": mode }]);
+    let mut expected = node.client_of("hr", &["links:write"]).await.post("/api/v1/links/bulk", &rows).await.json();
+    let fields: Vec<_> = expected[0].as_object().unwrap().keys().collect();
+    assert_eq!((fields.len(), &expected[0]["changed"]), (5, &json!(["notes"])), "{expected}");
+
+    let last = &reader.get("/api/v1/links/pay/history").await.json()["entries"][0];
+    expected[0]["differences"] = json!([{ "field": "notes", "old": "Secret", "new": null }]);
+    expected[0]["last_changed_at"] = last["at"].clone();
+    expected[0]["last_changed_by"] = last["by"]["name"].clone();
+    expected[0]["kept"] = json!(["max_visits"]);
+    assert_eq!(reader.post("/api/v1/links/bulk", &rows).await.json(), expected);
+}
+
+#[tokio::test]
+async fn a_row_without_a_target_leaves_a_link_in_the_bin() {
+    let node = TestNode::start().await;
+    update(&node, "alias,url\nbinned,@a\n", &[]).await;
+    node.client().post("/api/v1/links/binned/bin", &json!({})).await;
+    assert_eq!(update(&node, "alias,title\nbinned,New\n", &[]).await.0, 1);
+    assert_eq!(visit(&node.client(), "localhost", "binned").await, "410");
 }

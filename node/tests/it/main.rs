@@ -30,6 +30,7 @@ mod id_cluster;
 mod id_commands;
 mod id_kinds;
 mod ids;
+mod import_cases;
 mod import_chains;
 mod import_csv;
 mod import_from;

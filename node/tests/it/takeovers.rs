@@ -119,7 +119,7 @@ async fn clients_without_a_key_take_no_paths_from_each_other() {
 }
 
 /// A number below `count`, from Knuth's linear congruential generator.
-fn next_below(random: &mut u64, count: usize) -> usize {
+pub(crate) fn next_below(random: &mut u64, count: usize) -> usize {
     *random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     usize::try_from(*random >> 33).unwrap() % count
 }

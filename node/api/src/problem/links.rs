@@ -39,6 +39,8 @@ impl From<LinkError> for Problem {
             LinkError::Withheld => Self::new(ProblemKind::Forbidden, error.to_string()),
             LinkError::WouldLoop => Self::new(ProblemKind::LinkLoop, error.to_string()),
             LinkError::NoPassword => Self::field(ProblemKind::InvalidField, "password", error.to_string()),
+            LinkError::NoLinkToUpdate => Self::field(ProblemKind::LinkNotFound, "alias", error.to_string()),
+            LinkError::RowOfOtherLink { .. } => Self::field(ProblemKind::InvalidAlias, "alias", error.to_string()),
             LinkError::TargetBlocked => Self::new(ProblemKind::TargetRefused, error.to_string()),
             LinkError::HandOver(refusal @ HandOverRefusal::UnknownTeam) => {
                 Self::field(ProblemKind::InvalidField, "owner", refusal.to_string())

@@ -27,7 +27,7 @@ use plan::Plan;
 use results::Results;
 use rows::Rows;
 use state::State;
-use stint_import::{Layout, Outcome, Reader, Record, Row, Summary};
+use stint_import::{Layout, Reader, Record, Row, Summary};
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::{OsEntropy, random_128};
 use tokio::signal::unix::{SignalKind, signal};
@@ -124,16 +124,24 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     let saved = state_path.as_deref().and_then(State::peek);
     let is_of_earlier_release = saved.as_ref().is_some_and(State::is_of_earlier_release);
     let args = &mut args.clone();
-    let plan = loop {
-        let plan = Plan::make(args, &mut input, &client, saved.as_ref(), console).await?;
-        let Some(preview) = plan.in_doubt() else { break plan };
-        doubts::settle(preview, args, console).await?;
-    };
+    let mut plan = Plan::make(args, &mut input, &client, saved.as_ref(), console).await?;
+    while let Some(preview) = plan.in_doubt() {
+        let answered = doubts::settle(preview, args, console).await?;
+        match Plan::make(&answered, &mut input, &client, saved.as_ref(), console).await {
+            Ok(next) => (plan, *args) = (next, answered),
+            // The user can give another answer.
+            Err(error) => {
+                console.show_progress("");
+                console.note(format_args!("that doesn't work: {error:#}"));
+            }
+        }
+    }
     if args.dry_run || args.update && saved.is_none() {
         let dry_run = DryRun::of(&input, &plan.options, args, &client, console).await?;
         if args.dry_run {
             return dry_run.show(console).map(Begun::DryRun);
         }
+        dry_run.confirm_hosts(args, console).await?;
         dry_run.confirm_returns(console).await?;
     }
     let hosts = plan.hosts.clone();
@@ -141,7 +149,8 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     let all = input.take_all().context("cannot read the input")?;
     let reader = on_thread(move || Reader::open(all, &options)).await??;
     let layout = reader.layout();
-    if total != Some(0) {
+    // The plan has checked a whole input already.
+    if total.is_none() {
         plan::check_keep_codes(args, &layout)?;
     }
     let new = State::new(random_128(&OsEntropy), &connection.place, input.identity, layout.format.name(), args);
@@ -212,8 +221,8 @@ impl Import {
                 result => result.flatten(),
             };
             outcomes.push(match &row.link {
-                Err(refusal) => Some(Outcome::Refused(refusal.clone())),
-                Ok(link) => result.filter(|_| link.is_some()).map(|result| result.into_outcome(row)),
+                Err(refusal) => Some(refusal.clone().into()),
+                Ok(link) => result.filter(|_| link.is_some()).map(|result| row.outcome(result)),
             });
         }
         let finished = outcomes.len();

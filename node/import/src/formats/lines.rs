@@ -40,6 +40,16 @@ impl LineReader {
 
     /// The next non-blank line.
     pub(super) fn next(&mut self) -> io::Result<Option<Line>> {
+        loop {
+            let line = self.next_with_spaces()?;
+            if line.as_ref().is_none_or(|line| !line.bytes.trim_ascii().is_empty()) {
+                return Ok(line);
+            }
+        }
+    }
+
+    /// The next line that has any character. Within a quoted cell, spaces count.
+    pub(super) fn next_with_spaces(&mut self) -> io::Result<Option<Line>> {
         if let Some(line) = self.ahead.pop_front() {
             return Ok(Some(line));
         }
@@ -53,7 +63,7 @@ impl LineReader {
                 bytes.drain(..BYTE_ORDER_MARK.len());
             }
             self.number += 1;
-            if !bytes.trim_ascii().is_empty() {
+            if !bytes.is_empty() {
                 return Ok(Some(Line { number: self.number, end: self.offset, bytes }));
             }
         }

@@ -72,9 +72,11 @@ pub(crate) struct Description {
 
 impl Records {
     pub(crate) fn open(input: impl Read + Send + 'static, settings: &Settings) -> Result<Self, ReadError> {
+        let mut sheet_width = 0;
         let (input, head, format, sheets) = match (text::open(input)?, settings.format) {
             (Opened::Zip(input), _) => {
-                let xlsx::Sheet { name, text, others } = xlsx::read(input, settings)?;
+                let xlsx::Sheet { name, text, width, others } = xlsx::read(input, settings)?;
+                sheet_width = width;
                 (text::prepend(Vec::new(), text), Vec::new(), Format::Xlsx, Some((name, others)))
             }
             (Opened::Text(..), Format::Xlsx) => {
@@ -91,8 +93,9 @@ impl Records {
             Format::Sql => Source::Sql(Dump::new(input, &head, settings)?),
             _ => {
                 let mut lines = LineReader::new(input, &head);
-                let shape = Shape::find(format, settings, &mut lines)?;
-                if let Shape::Table(table, _) = &shape {
+                let mut shape = Shape::find(format, settings, &mut lines)?;
+                if let Shape::Table(table, _) = &mut shape {
+                    table.widen(sheet_width);
                     check_choices(&table.header.names, settings)?;
                 }
                 Source::Lines(lines, shape)

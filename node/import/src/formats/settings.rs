@@ -54,6 +54,8 @@ pub(crate) struct Settings {
     pub(crate) short_hosts: Vec<String>,
     /// The hosts, visit counts and wildcard redirects that an earlier pass over the input has found.
     pub(crate) related: Arc<Related>,
+    /// Whether a header row must have a column of targets. For an update, a column of names is enough.
+    pub(crate) needs_targets: bool,
     /// Tells a header row from a title, and a table of links from the other tables of a dump.
     pub(crate) recognise: Recognise,
 }

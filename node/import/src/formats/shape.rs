@@ -2,6 +2,7 @@
 //! refused.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io;
 
 use stint_model::domain::hosts::is_shortener;
@@ -13,7 +14,7 @@ use super::spaced::{Spaced, is_redirect, may_have_name, pair, web_server};
 use super::table::{DELIMITERS, Table, cells};
 use super::text::{Charset, is_comment};
 use crate::address::{host_and_path, host_in, is_one_url};
-use crate::field::Field;
+use crate::field::{Field, chosen};
 use crate::hint::Hint;
 use crate::refusal::{ReadError, Refusal, Remedy, Stop, quote};
 
@@ -60,9 +61,9 @@ impl Shape {
         {
             let text = text_of(&line, settings);
             if (!has_urls || sample.len() <= TITLE_LINES)
-                && Table::named_by(&text, &named, settings.recognise)
+                && Table::named_by(&text, &named, settings)
                     .is_some_and(|(_, recognised)| !has_urls || recognised.imported_columns > 1)
-                && let Some((table, _)) = Table::named_by(&text, &settings.columns, settings.recognise)
+                && let Some((table, _)) = Table::named_by(&text, &settings.columns, settings)
                 && !is_title(&text, lines, settings)?
             {
                 let has_title = sample.iter().any(|(_, text)| text.contains(char::is_alphanumeric) && !is_hint(text));
@@ -118,8 +119,7 @@ fn is_title(text: &str, lines: &mut LineReader, settings: &Settings) -> io::Resu
             is_title = has_headings && is_wide;
             break;
         }
-        is_title =
-            (is_wide || read.len() == 1) && Table::named_by(&next, &settings.columns, settings.recognise).is_some();
+        is_title = (is_wide || read.len() == 1) && Table::named_by(&next, &settings.columns, settings).is_some();
         has_headings = is_wide;
     }
     lines.put_back(read.into_iter());
@@ -180,7 +180,7 @@ fn without_names(
     let has_headings = |(_, row): &&Sampled<'_>| is_table || row.contains(is_delimiter);
     let header = if rows.is_empty() { above.iter().find(has_headings) } else { above.iter().rfind(has_headings) };
     if let Some((line, header)) = header {
-        return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row), &settings.short_hosts)));
+        return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row), settings)));
     }
     let Some((line, first)) = rows.first() else { return Ok(Shape::Urls { named: false }) };
     if numbered.iter().any(|(_, field)| *field == Field::Url) {
@@ -201,30 +201,41 @@ fn without_names(
         _ if is_table => Refusal::invalid(Hint::NumberColumns.after(
             "this looks like a table, but its columns have no names: add a header row such as short_url,url,title",
         ))
-        .with(Remedy::Numbers(likely_columns(first))),
+        .with(Remedy::Numbers(likely_columns(rows, settings))),
         _ => Refusal::invalid("this can be one URL or the cells of a table").with(Remedy::Format),
     };
     Err((*line, refusal))
 }
 
-/// The likely columns of a row without headings. Of two URLs, the longer one is the target.
-fn likely_columns(row: &str) -> Vec<(String, Field)> {
-    let all = cells(row, widest_delimiter(row));
-    let numbered = || (1_usize..).zip(all.iter().map(|cell| cell.trim()));
-    let Some((target, _)) =
-        numbered().filter(|(_, cell)| is_one_url(cell)).max_by_key(|(_, cell)| (!is_short_url(cell), cell.len()))
-    else {
+/// The likely columns of rows without headings. Of two URLs, the longer one is the target.
+fn likely_columns(rows: &[Sampled<'_>], settings: &Settings) -> Vec<(String, Field)> {
+    let delimiter = widest_delimiter(rows[0].1);
+    let rows: Vec<_> = rows.iter().take(TITLE_LINES).map(|(_, row)| cells(row, delimiter)).collect();
+    let number = |at: usize| (at + 1).to_string();
+    let open = || (0..rows[0].len()).filter(|at| chosen(&settings.columns, &number(*at)).is_none());
+    let urls = open().map(|at| (at, rows[0][at].trim())).filter(|(_, cell)| is_one_url(cell));
+    let Some((target, _)) = urls.max_by_key(|(_, cell)| (may_be_target(cell, settings), cell.len())) else {
         return Vec::new();
     };
-    let name =
-        numbered().filter(|(at, cell)| *at != target && !cell.contains(' ')).find_map(
-            |(at, cell)| match host_and_path(cell) {
-                (Some(_), path) if !path.is_empty() => Some((at, Field::ShortUrl)),
-                (None, path) if is_code(path) && path.contains(char::is_alphabetic) => Some((at, Field::Alias)),
-                _ => None,
-            },
-        );
-    [(target, Field::Url)].into_iter().chain(name).map(|(at, field)| (at.to_string(), field)).collect()
+    let kind = |cell: &str| match host_and_path(cell) {
+        _ if cell.contains(' ') => None,
+        (Some(_), path) if !path.is_empty() => Some(Field::ShortUrl),
+        (None, path) if is_code(path) && path.contains(char::is_alphabetic) => Some(Field::Alias),
+        _ => None,
+    };
+    let name = open().filter(|at| *at != target).find_map(|at| {
+        let filled: Vec<_> =
+            rows.iter().filter_map(|row| Some(row.get(at)?.trim())).filter(|it| !it.is_empty()).collect();
+        // A word that most rows repeat, such as `OK`, is no name.
+        let names: BTreeSet<_> = filled.iter().filter(|cell| kind(cell).is_some()).collect();
+        Some((at, kind(names.first().filter(|_| 2 * names.len() > filled.len())?)?))
+    });
+    [(target, Field::Url)].into_iter().chain(name).map(|(at, field)| (number(at), field)).collect()
+}
+
+/// Whether a cell is a URL, and no short URL of this server or of a well-known shortener.
+fn may_be_target(cell: &str, settings: &Settings) -> bool {
+    is_one_url(cell) && !is_short_url(cell) && host_in(cell).is_none_or(|host| !settings.short_hosts.contains(&host))
 }
 
 fn widest_delimiter(row: &str) -> u8 {
@@ -232,13 +243,11 @@ fn widest_delimiter(row: &str) -> u8 {
 }
 
 /// The refusal for a header row without a known target column. `first`, the next row, is used to suggest one.
-fn unknown_header(header: &str, first: &str, short_hosts: &[String]) -> Refusal {
+fn unknown_header(header: &str, first: &str, settings: &Settings) -> Refusal {
     let delimiter = widest_delimiter(header);
     let names = cells(header, delimiter);
     let is_target = |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| {
-        let is_short =
-            is_short_url(cell.trim()) || host_in(cell.trim()).is_some_and(|host| short_hosts.contains(&host));
-        is_one_url(cell.trim()) && !is_short && Field::named(name).is_none()
+        may_be_target(cell.trim(), settings) && chosen(&settings.columns, name).or_else(|| Field::named(name)).is_none()
     };
     // Tables of redirects have the old address before the new one.
     let guess = names.iter().zip(cells(first, delimiter)).rfind(is_target).map(|(name, _)| name.trim().to_owned());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::header::Header;
 use super::lines::{Line, LineReader};
-use super::settings::{Recognise, Recognised};
+use super::settings::{Recognised, Settings};
 use crate::field::Field;
 use crate::refusal::{MAX_ROW, Refusal};
 
@@ -14,6 +14,8 @@ use crate::refusal::{MAX_ROW, Refusal};
 pub(super) const DELIMITERS: [u8; 4] = [b'\t', b'|', b';', b','];
 /// The most consecutive line breaks that a cell keeps.
 const MAX_BREAKS: u64 = 100;
+/// The most columns that a sheet can have to the right of its last heading.
+const MAX_UNNAMED: usize = 100;
 
 /// How to read the rows of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,18 +25,28 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// Reads a header row; `None` if no column contains targets.
-    pub(super) fn named_by(line: &str, choices: &[(String, Field)], judge: Recognise) -> Option<(Self, Recognised)> {
+    /// Reads a header row; `None` if it lacks the columns that an import needs.
+    pub(super) fn named_by(line: &str, choices: &[(String, Field)], settings: &Settings) -> Option<(Self, Recognised)> {
         if line.contains("://") {
             return None;
         }
         let read = |delimiter| {
             let header = Header::new(&cells(line, delimiter), choices);
-            let recognised = judge(&header.names, choices);
+            let recognised = (settings.recognise)(&header.names, choices);
             (Self { delimiter, header }, recognised)
         };
-        let tables = DELIMITERS.into_iter().rev().map(read).filter(|(_, recognised)| recognised.has_targets);
+        let is_header = |it: &Recognised| it.has_targets || it.has_names && !settings.needs_targets;
+        let tables = DELIMITERS.into_iter().rev().map(read).filter(|(_, recognised)| is_header(recognised));
         tables.max_by_key(|(table, recognised)| (recognised.imported_columns, table.header.names.len()))
+    }
+
+    /// Adds columns without headings, up to the `width` of a workbook's sheet. People write notes beside a table.
+    pub(super) fn widen(&mut self, width: usize) {
+        let mut names = self.header.names.clone();
+        if width > names.len() && (self.delimiter == b'\t' || names.len() == 1) {
+            names.resize(width.min(names.len() + MAX_UNNAMED), String::new());
+            *self = Self { delimiter: b'\t', header: Header::new(&names, &self.header.choices) };
+        }
     }
 
     /// The next row that has a cell, with all lines that its quoted cells span. If a quote is never closed, returns
@@ -55,9 +67,9 @@ impl Table {
     fn whole_row(&self, first: Line, lines: &mut LineReader) -> io::Result<Line> {
         let (mut row, mut read) = (first.clone(), Vec::<Line>::new());
         loop {
-            match lines.next()? {
+            match lines.next_with_spaces()? {
                 Some(next) if row.bytes.len() + next.bytes.len() < MAX_ROW && !self.opens_cell(&next.bytes) => {
-                    // The reader has skipped the blank lines in between.
+                    // The reader has skipped the empty lines in between.
                     let breaks = next.number - read.last().unwrap_or(&first).number;
                     row.bytes.extend((0..breaks.min(MAX_BREAKS)).map(|_| b'\n'));
                     row.bytes.extend_from_slice(&next.bytes);
@@ -115,7 +127,8 @@ impl Table {
                 columns.len()
             )));
         }
-        let is_header = cells.len() == columns.len() && cells.iter().zip(columns).all(|(cell, it)| cell.trim() == it);
+        let is_header = cells.iter().zip(columns).all(|(cell, it)| cell.trim() == it)
+            && columns.iter().skip(cells.len()).all(|unnamed| unnamed.parse::<u16>().is_ok());
         Ok(Some(cells).filter(|_| !is_header))
     }
 }

@@ -31,6 +31,8 @@ type Workbook = Xlsx<BufReader<File>>;
 pub(super) struct Sheet {
     pub(super) name: String,
     pub(super) text: File,
+    /// The number of cells in the longest row.
+    pub(super) width: usize,
     /// The names of the other sheets.
     pub(super) others: Vec<String>,
 }
@@ -57,12 +59,12 @@ pub(super) fn read(input: impl Read, settings: &Settings) -> Result<Sheet, ReadE
         names.iter().filter(|name| settings.sheet.as_ref().is_none_or(|chosen| chosen == *name)).take(MAX_SHEETS)
     {
         let mut text = tempfile::tempfile()?;
-        let has_urls = write_sheet(&mut workbook, name, &text, &mut budget)
+        let (has_urls, width) = write_sheet(&mut workbook, name, &text, &mut budget)
             .map_err(|error| error.unwrap_or_else(|| too_large(limit)))?;
         text.rewind()?;
         if has_urls || found.is_none() {
             let others = names.iter().filter(|other| *other != name).cloned().collect();
-            found = Some(Sheet { name: name.clone(), text, others });
+            found = Some(Sheet { name: name.clone(), text, width, others });
         }
         if has_urls {
             break;
@@ -106,12 +108,17 @@ fn check_archive(file: &File, limit: u64) -> Result<(), ReadError> {
     Ok(())
 }
 
-/// Writes a sheet as CSV, and returns whether it has a URL. The error is `None` if the CSV exceeds `budget` bytes. The
-/// CSV can be far larger than the sheet, because any number of cells can share one string.
-fn write_sheet(workbook: &mut Workbook, name: &str, file: &File, budget: &mut u64) -> Result<bool, Option<ReadError>> {
+/// Writes a sheet as CSV, and returns whether it has a URL, and its width. The error is `None` if the CSV exceeds
+/// `budget` bytes. The CSV can be far larger than the sheet, because any number of cells can share one string.
+fn write_sheet(
+    workbook: &mut Workbook,
+    name: &str,
+    file: &File,
+    budget: &mut u64,
+) -> Result<(bool, usize), Option<ReadError>> {
     let mut cells = workbook.worksheet_cells_reader(name).map_err(damaged)?;
     let (mut text, mut has_urls) = (BufWriter::new(file), false);
-    let (mut row, mut column) = (0, 0);
+    let (mut row, mut column, mut width) = (0, 0, 0);
     while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(damaged)? {
         let is_uncalculated = cell.formula.is_some() && matches!(cell.value, DataRef::Empty);
         let value = if is_uncalculated { UNCALCULATED.to_owned() } else { text_of(&cell.value) };
@@ -129,10 +136,11 @@ fn write_sheet(workbook: &mut Workbook, name: &str, file: &File, budget: &mut u6
         *budget = budget.checked_sub((gap.len() + quoted.len()) as u64).ok_or(None)?;
         write!(text, "{gap}\"{quoted}\"").map_err(ReadError::Io)?;
         (row, column) = (at_row, at_column);
+        width = width.max(column as usize + 1);
         has_urls |= value.contains("://");
     }
     text.flush().map_err(ReadError::Io)?;
-    Ok(has_urls)
+    Ok((has_urls, width))
 }
 
 fn text_of(value: &DataRef<'_>) -> String {

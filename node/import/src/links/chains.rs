@@ -88,10 +88,7 @@ impl Chains {
                 }
                 row.notes.extend(matches!(verdict, Verdict::Target(_)).then_some(Note::FinalTarget));
             }
-            Some(Verdict::Refused(refusal)) => {
-                row.pointer = Some(request.clone());
-                row.link = Err(Refusal { column: row.column_of("url"), ..refusal.clone() });
-            }
+            Some(Verdict::Refused(refusal)) => row.refuse(Refusal { column: row.column_of("url"), ..refusal.clone() }),
         }
         row
     }

@@ -15,7 +15,7 @@ use super::names::NameReader;
 use super::notes::Note;
 use super::options::Options;
 use super::row::{Origin, Row};
-use super::update::{fields_of_cells, mark_as_update};
+use super::update::{fields_of_cells, keep_target, keep_unedited_texts, mark_as_update};
 use crate::field::{Field, plain};
 use crate::plan::UNCALCULATED;
 use crate::plan::cells::{Unclear, count, flag, is_any, is_placeholder};
@@ -51,7 +51,11 @@ impl Converter {
             options: options.clone(),
             dates: options.date_reader(),
             names: NameReader::default(),
-            survey: Survey::new(&options.columns, Today { dates: options.date_reader(), now: options.now }),
+            survey: Survey::new(
+                &options.columns,
+                options.update,
+                Today { dates: options.date_reader(), now: options.now },
+            ),
             has_history: false,
             unsettled: Vec::new(),
         }
@@ -62,7 +66,8 @@ impl Converter {
         self.survey.use_columns(mapping);
         let mut draft = Draft::default();
         let placed = self.names.read(mapping, cells, &self.options, &mut draft.notes);
-        self.survey.examine(line, mapping, cells, placed.as_ref().ok().map(Placed::names).as_ref());
+        let is_own = |url: &str| url.parse().is_ok_and(|url| self.options.domains.name_in(&url).is_some());
+        self.survey.examine(line, mapping, cells, placed.as_ref().ok().map(Placed::names).as_ref(), &is_own);
         let is_uncalculated =
             |(column, cell): &(&Column, &Cow<'_, str>)| column.field != Field::Ignore && *cell == UNCALCULATED;
         if let Some((column, _)) = mapping.columns.iter().zip(cells).find(is_uncalculated) {
@@ -92,6 +97,9 @@ impl Converter {
             draft.notes.extend(differences(mapping.product, link));
             if self.options.update {
                 mark_as_update(link, &fields_of_cells(mapping, cells), lost_password.is_some());
+                if mapping.may_be_saved_table {
+                    keep_unedited_texts(link, mapping, cells);
+                }
             }
         }
         let siblings = links.as_mut().map(|links| links.split_off(links.len().min(1))).unwrap_or_default();
@@ -100,7 +108,17 @@ impl Converter {
         draft.notes.sort_unstable();
         draft.notes.dedup();
         let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed };
-        Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) }
+        let mut row = Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) };
+        if self.keeps_targets(mapping) {
+            keep_target(&mut row);
+        } else if draft.lacks_options {
+            row.forbid_new_link("the table lacks its password or other options");
+        }
+        row
+    }
+
+    fn keeps_targets(&self, mapping: &Mapping) -> bool {
+        self.options.update && mapping.find(Field::Url).is_none()
     }
 
     /// Reads all cells, because a later one may say that the link was deleted, or need another choice of the user.
@@ -113,8 +131,10 @@ impl Converter {
     ) -> Option<Refusal> {
         let mut refusals = Vec::new();
         for (column, cell) in mapping.columns.iter().zip(cells) {
+            let is_quoted = mapping.may_be_saved_table && mapping.product.is_none() && column.field.is_text();
+            let cell = if is_quoted { Cow::Owned(unquote(cell)) } else { Cow::Borrowed(&**cell) };
             refusals.extend(
-                self.cell(draft, column, cell, mapping.product).err().map(|refusal| refusal.in_column(&column.name)),
+                self.cell(draft, column, &cell, mapping.product).err().map(|refusal| refusal.in_column(&column.name)),
             );
         }
         for refusal in refusals.iter().filter(|_| !draft.is_deleted) {
@@ -204,6 +224,7 @@ impl Converter {
                 return Err(Refusal::invalid("the rule has conditions, which a link would lose"));
             }
             Field::Ignore if tells_of_rule(column, cell) => draft.notes.push(Note::RedirectRules),
+            Field::HasOptions if self.options.update => draft.lacks_options = flag(cell) != Some(false),
             Field::HasOptions if flag(cell) != Some(false) => {
                 return Err(Refusal::invalid(
                     "the link would lose its password or other options; use `stint links export`",
@@ -287,7 +308,7 @@ impl Converter {
             link = Record::from_iter([("url", "".into())]);
             restore.retain(|field, _| field == "created_at");
             restore.insert("deleted".to_owned(), true.into());
-        } else if link.get("url").is_none() {
+        } else if link.get("url").is_none() && !self.keeps_targets(mapping) {
             let column = mapping.find(Field::Url).map_or("url", |at| &mapping.columns[at].name);
             return Err(Refusal::new(422, "invalid-url", "the row has no target").in_column(column));
         } else {
@@ -319,7 +340,7 @@ impl Converter {
             if !requests.is_empty() {
                 restore.remove("clicks");
             }
-            requests.push(named(link, restore, group, mapping));
+            requests.push(named(link, restore, group, mapping, self.options.update));
         }
         Ok(requests)
     }
@@ -342,7 +363,13 @@ fn tells_of_rule(column: &Column, cell: &str) -> bool {
 }
 
 /// Gives a link its domain and its names there.
-fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mapping: &Mapping) -> Record {
+fn named(
+    mut link: Record,
+    mut restore: Map<String, Value>,
+    group: Group,
+    mapping: &Mapping,
+    is_update: bool,
+) -> Record {
     let Group { domain, mut names } = group;
     if !names.is_empty() {
         link.set("alias", names.remove(0).1);
@@ -351,9 +378,9 @@ fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mappin
     if !names.is_empty() {
         // A name that looks like a generated code can be decoded to the new link's link key (its numeric ID), which
         // saves the server a transaction. But link keys are shared by all domains, so doing this on a further domain
-        // would block the name on the first domain.
+        // would block the name on the first domain. And in an update, `drawn_code` says which link a row is from.
         let is_code = |(at, name): &mut (usize, String)| {
-            (domain.is_none() || mapping.columns[*at].field == Field::DrawnCode)
+            (domain.is_none() && !is_update || mapping.columns[*at].field == Field::DrawnCode)
                 && name.len() <= 10
                 && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
         };

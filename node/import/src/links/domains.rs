@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use stint_model::domain::target_url::TargetUrl;
 
 use super::row::Route;
-use crate::address::decode;
+use crate::address::{decode, host_and_path, host_in};
 use crate::plan::columns::Names;
 use crate::refusal::{Refusal, Remedy};
 
@@ -77,6 +77,15 @@ impl Domains {
         let base = if domain.is_some() { String::new() } else { public.path() };
         let name = path.strip_prefix(base.trim_end_matches('/')).filter(|it| it.is_empty() || it.starts_with('/'))?;
         Some((domain.map(|host| self.domain_of(&host).to_owned()), decode(name.trim_matches('/')).into_owned()))
+    }
+
+    /// The name in a short URL on one of the server's hosts: its whole path, without the path of the public URL.
+    pub(super) fn own_name<'a>(&self, host: &str, path: &'a str) -> Option<&'a str> {
+        let host = host_in(host).filter(|host| self.has(host))?;
+        match self.public_url.as_deref().filter(|_| self.first == Some(host)).map(|url| host_and_path(url).1) {
+            None | Some("") => Some(path),
+            Some(base) => path.strip_prefix(base)?.strip_prefix('/'),
+        }
     }
 
     fn domain_of<'a>(&'a self, host: &'a str) -> &'a str {

@@ -28,6 +28,8 @@ pub(super) struct Draft {
     /// The rules from columns with targets for devices.
     pub(super) device_rules: Vec<Value>,
     pub(super) is_deleted: bool,
+    /// Whether the link has options for which the table has no column.
+    pub(super) lacks_options: bool,
     pub(super) clicks: Option<u64>,
     pub(super) visits: Option<u64>,
     /// Why the clicks or visits can't be read.
@@ -102,6 +104,8 @@ impl Draft {
         if let Some(url) = self.link.text("url").filter(|_| !self.campaign.is_empty()) {
             let url = campaign::add(url, &self.campaign, &mut self.notes);
             self.link.set("url", url);
+        } else if !self.campaign.is_empty() {
+            self.notes.push(Note::CampaignWithoutTarget);
         }
         if !self.device_rules.is_empty() {
             let mut rules = self.link.get("rules").and_then(Value::as_array).cloned().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Predicts what a server without links would answer to each row. It can't know which targets the operator refuses.
+//! Predicts the outcome of each row: from the row itself, the rows before it, and the server's answers to a dry run.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, RandomState};
@@ -11,17 +11,38 @@ use stint_model::domain::social::{ImageUrl, SocialDescription, SocialTitle};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 
+use super::effect::Effect;
 use super::names::check_on;
 use super::options::Options;
-use super::row::{Change, Outcome, Row};
-use crate::field::is_among;
+use super::outcome::{Answer, Outcome, Rejection};
+use super::row::Row;
 use crate::record::Record;
 use crate::refusal::{Refusal, quote};
 
-const TAKEN: &str = "/docs/problems/alias-taken";
 /// The fields of a create request. The server refuses others.
-const FIELDS: &str = "url alias other_names domain expires_at max_visits title notes tags disabled valid_from password \
-                      forward_query forward_path rules alias_length redirect_status social reuse restore mode";
+const FIELDS: [&str; 21] = [
+    "url",
+    "alias",
+    "other_names",
+    "domain",
+    "expires_at",
+    "max_visits",
+    "title",
+    "notes",
+    "tags",
+    "disabled",
+    "valid_from",
+    "password",
+    "forward_query",
+    "forward_path",
+    "rules",
+    "alias_length",
+    "redirect_status",
+    "social",
+    "reuse",
+    "restore",
+    "mode",
+];
 
 /// Predicts the outcome of each row of one input, given the rows before it.
 pub struct Forecast {
@@ -41,6 +62,15 @@ struct Link {
     settings: u64,
     /// The title, notes and tags. A label that a request omits matches any value.
     labels: [Option<u64>; 3],
+}
+
+fn target(link: &Record) -> Option<TargetUrl> {
+    link.text("url")?.parse().ok()
+}
+
+fn taken(detail: String) -> Rejection {
+    let kind = "/docs/problems/alias-taken".to_owned();
+    Rejection { status: 409, kind, field: Some("alias".into()), detail, ..Rejection::default() }
 }
 
 fn time(link: &Record, field: &str) -> Option<UnixMs> {
@@ -65,74 +95,80 @@ impl Forecast {
         Self { options: options.clone(), names: HashMap::new(), hasher: RandomState::new() }
     }
 
-    /// The outcome of the next row, or `None` if it is skipped. `unit` is `line`, `row` or `link`, for messages.
-    pub fn of(&mut self, row: &Row, unit: &str) -> Option<Outcome> {
-        match &row.link {
-            Ok(link) => link.as_ref().map(|link| self.outcome(row, link, unit)),
-            Err(refusal) => Some(Outcome::Refused(refusal.clone())),
+    /// Refuses a row that no server would take, whatever the other rows are.
+    pub fn check(&self, row: &mut Row) {
+        let Ok(Some(link)) = &row.link else { return };
+        let unknown = link.names().find(|name| !FIELDS.contains(name));
+        if let Some(name) = unknown {
+            row.refuse(Refusal::invalid(format!("unknown field {}; correct or remove it", quote(name))));
+        } else if let Err((field, refusal)) = self.validate(link) {
+            row.refuse(Refusal { column: row.column_of(field), ..refusal });
         }
     }
 
-    /// Corrects the predicted outcome `alone`, which ignores other rows, if an earlier row already uses one of this
-    /// row's link names. Refused rows don't reserve their names.
-    pub fn after_earlier_rows(&mut self, row: &Row, unit: &str, alone: Outcome) -> Outcome {
-        match alone.has_link().then(|| self.of(row, unit)).flatten() {
-            Some(forecast) => row.foreseen(forecast, alone),
-            None => alone,
+    /// The outcome of the next [checked](Self::check) row, or `None` if it is skipped. `answers` are those of the
+    /// server to a dry run of all [`Row::requests`]; without them, each link counts as new. The server sees each row
+    /// alone, so this adds the names that earlier rows take. `unit` is `line`, `row` or `link`, for messages.
+    pub fn of(&mut self, row: &Row, unit: &str, answers: &mut impl Iterator<Item = Answer>) -> Option<Outcome> {
+        let link = match &row.link {
+            Ok(link) => link.as_ref()?,
+            Err(refusal) => return Some(refusal.clone().into()),
+        };
+        let mut next = || answers.next().unwrap_or_else(|| Answer { status: 201, ..Answer::default() });
+        let mut outcome = row.outcome(next());
+        if outcome.has_link() && self.options.finds_duplicates {
+            match self.take_names(link, row.line, unit) {
+                Ok(true) => {}
+                Ok(false) => {
+                    outcome.result.iter_mut().for_each(|made| made.is_new = false);
+                    outcome.effects.iter_mut().for_each(Effect::follow_earlier_row);
+                }
+                Err(cause) => outcome.result = Err(row.refusal(&taken(cause), false)),
+            }
         }
+        for sibling in &row.siblings {
+            let mut answer = next();
+            if outcome.has_link() {
+                if answer.problem.is_none() && self.options.finds_duplicates {
+                    answer.problem = self.take_names(sibling, row.line, unit).err().map(taken);
+                }
+                row.add_sibling(&mut outcome, sibling, &answer);
+            }
+        }
+        Some(outcome)
     }
 
     /// Keeps a row of an update from overwriting an earlier row: if both have the same name, the first wins.
     pub(super) fn guard_earlier_rows(&mut self, row: &mut Row, unit: &str) {
-        let (mut taken, line) = (None, row.line);
+        let (mut first_name_taken, mut further_name_taken) = (None, None);
         for request in row.link.iter_mut().flatten().chain(&mut row.siblings) {
-            let url = request.text("url").and_then(|url| url.parse().ok());
-            let (Some(url), Some(alias)) = (url, request.text("alias")) else { continue };
+            let has_target = request.keeps_target() || target(request).is_some();
+            let Some(alias) = request.text("alias").filter(|_| has_target) else { continue };
             let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
-            let outcome = self.take_names(request, Some(&url), line, unit);
+            let conflict = self.take_names(request, row.line, unit).err();
             // A row that redirects to another row's link only adds a name to that link. Only the link's own row updates
             // the other fields, even if it comes later in the input.
             if row.pointer.is_some() || is_known && !row.shares_link {
                 request.set_mode("update", vec!["other_names"]);
             }
             if is_known {
-                taken = taken.or(outcome.err());
+                first_name_taken = first_name_taken.or(conflict);
+            } else if row.pointer.is_none() {
+                further_name_taken = further_name_taken.or(conflict);
             }
         }
-        if let Some(cause) = taken {
+        if let Some(cause) = first_name_taken {
             row.link = Err(Refusal { column: row.column_of("alias"), ..Refusal::new(409, "alias-taken", cause) });
+        } else if let Some(cause) = further_name_taken {
+            // The server refuses such a new link once the earlier row's link exists. So must a dry run.
+            row.forbid_new_link(cause);
         }
     }
 
-    fn outcome(&mut self, row: &Row, link: &Record, unit: &str) -> Outcome {
-        let made =
-            |status| Outcome::Made { status, code: String::new(), short_url: String::new(), change: Change::default() };
-        if let Some(name) = link.names().find(|name| !is_among(name, FIELDS)) {
-            return Outcome::Refused(Refusal::invalid(format!("unknown field {}; correct or remove it", quote(name))));
-        }
-        let url = match self.check(link) {
-            Ok(url) => url,
-            Err((field, refusal)) => return Outcome::Refused(Refusal { column: row.column_of(field), ..refusal }),
-        };
-        if !self.options.finds_duplicates {
-            return made(201);
-        }
-        let taken = self.take_names(link, url.as_ref(), row.line, unit);
-        let mut outcome = taken.map_or_else(|cause| row.refused(409, TAKEN, Some("alias"), &cause), made);
-        if outcome.has_link() {
-            for sibling in &row.siblings {
-                if let Err(cause) = self.take_names(sibling, url.as_ref(), row.line, unit) {
-                    outcome = row.lacking(sibling, 409, TAKEN, &cause);
-                }
-            }
-        }
-        outcome
-    }
-
-    /// Validates a request as the server would. Returns the target, or `None` for a deleted link.
-    fn check(&self, link: &Record) -> Result<Option<TargetUrl>, FieldRefusal> {
+    /// Validates a request as the server would.
+    fn validate(&self, link: &Record) -> Result<(), FieldRefusal> {
         let url = match link.text("url").unwrap_or_default().parse::<TargetUrl>() {
-            _ if link.is_deleted() => None,
+            _ if link.is_deleted() || link.keeps_target() => None,
             url => Some(url.map_err(|error| ("url", Refusal::new(422, "invalid-url", error.to_string())))?),
         };
         // The server takes `60.0` as a whole number too.
@@ -152,21 +188,21 @@ impl Forecast {
             let cause = "the target is on this service itself, and no row gives it a link; use the final target";
             return Err(("url", Refusal::new(422, "link-loop", cause)));
         }
-        let Some(expiry) = time(link, "expires_at") else { return Ok(url) };
+        let Some(expiry) = time(link, "expires_at") else { return Ok(()) };
         if time(link, "valid_from") >= Some(expiry) {
             return Err(("valid_from", Refusal::invalid("the link must start before it expires")));
         }
         if link.get("restore").is_none() && self.options.now >= Some(expiry) {
             return Err(("expires_at", Refusal::invalid(format!("{expiry} is in the past; use a time in the future"))));
         }
-        Ok(url)
+        Ok(())
     }
 
-    /// Claims the request's names. Returns 201 for a new link, 200 for an identical earlier link, or the conflict.
-    fn take_names(&mut self, request: &Record, url: Option<&TargetUrl>, line: u64, unit: &str) -> Result<u16, String> {
+    /// Claims the request's names. Returns false if an earlier row has the same link. The error is a conflict.
+    fn take_names(&mut self, request: &Record, line: u64, unit: &str) -> Result<bool, String> {
         let (mut names, domain) = (request.link_names(), request.text("domain"));
-        let Some(alias) = names.next() else { return Ok(201) };
-        let wanted = self.describe(request, url, line);
+        let Some(alias) = names.next() else { return Ok(true) };
+        let wanted = self.describe(request, line);
         let found = *self.names.entry(self.hasher.hash_one((domain, alias))).or_insert(wanted);
         let taken =
             |name: &str, by: Link, how: &str| format!("{unit} {} has the name {} too{how}", by.line, quote(name));
@@ -182,7 +218,7 @@ impl Forecast {
             }
         }
         // If one name is taken, the link still gets the others.
-        let mut status = Ok(if found.line == line { 201 } else { 200 });
+        let mut status = Ok(found.line == line);
         for name in names {
             let owner = *self.names.entry(self.hasher.hash_one((domain, name))).or_insert(found);
             if owner.line != found.line && status.is_ok() {
@@ -192,7 +228,7 @@ impl Forecast {
         status
     }
 
-    fn describe(&self, request: &Record, url: Option<&TargetUrl>, line: u64) -> Link {
+    fn describe(&self, request: &Record, line: u64) -> Link {
         let given = |field: &str| request.get(field).filter(|value| !matches!(value, Value::Null | Value::Bool(false)));
         let values = [
             "max_visits",
@@ -211,7 +247,7 @@ impl Forecast {
         let [title, notes] = ["title", "notes"].map(|field| request.text(field).map(|text| self.hasher.hash_one(text)));
         Link {
             line,
-            target: url.map(|url| self.hasher.hash_one(url)),
+            target: (!request.is_deleted()).then(|| self.hasher.hash_one(target(request))),
             settings: self.hasher.hash_one((values, times, request.restored("password_hash"))),
             labels: [title, notes, tags.map(|tags| self.hasher.hash_one(tags))],
         }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use stint_model::domain::alias::{Alias, AliasError, compose};
 use stint_model::domain::hosts::is_shortener;
 
-use super::domains::{Found, Placed};
+use super::domains::{Domains, Found, Placed};
 use super::notes::Note;
 use super::options::{Folder, Options};
 use crate::address::{decode, host_and_path, host_in};
@@ -24,10 +24,10 @@ pub(super) struct NameReader {
 }
 
 impl NameReader {
-    /// [`Folder::Both`] if there were several short URLs, and all had the same folder (path prefix), such as `go/`.
-    pub(super) fn settled(&self) -> Option<Folder> {
+    /// Whether there were several short URLs, and all had the same folder (path prefix), such as `go/`.
+    pub(super) fn have_one_folder(&self) -> bool {
         let has_folder = self.folder.as_ref().is_some_and(|folder| !folder.is_empty());
-        (has_folder && self.short_urls > 1 && !self.folders_differ).then_some(Folder::Both)
+        has_folder && self.short_urls > 1 && !self.folders_differ
     }
 
     /// Reads the names of a row. It is refused if one of them can't be kept.
@@ -55,13 +55,18 @@ impl NameReader {
             let several = if has_several { list(cell, &[',', '|', ';', '\n']) } else { Vec::new() };
             let one = Some(cell).filter(|cell| !has_several && !cell.is_empty());
             for text in several.iter().map(String::as_str).chain(one) {
-                let found = self.names_in(text, column.field, mapping.product, &names, options, notes);
-                let host = host_and_path(text).0.filter(|_| is_url(text, column.field)).and_then(host_in);
-                printed.extend(host.clone().map(|host| (host, decode(host_and_path(text).1).into_owned())));
+                let is_url = is_url(text, column.field);
+                let exact = is_url.then(|| exact_name(text, mapping.product, &names, options)).flatten();
+                let found = match &exact {
+                    Some(name) => check(name).map(|name| vec![name]),
+                    None => self.names_in(text, column.field, mapping.product, &names, options, notes),
+                };
+                let (host, path) = host_and_path(text);
+                let host = host.filter(|_| is_url).and_then(host_in);
+                printed.extend(host.clone().map(|host| (host, decode(path).into_owned())));
                 for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
-                    if names.iter().all(|known| known.name != name || known.host != host) || is_drawn {
-                        names.push(Found { column: at, name, host: host.clone(), may_repeat: is_drawn });
-                    }
+                    let found = Found { column: at, name, host: host.clone(), may_repeat: is_drawn };
+                    add(&mut names, found, exact.is_some(), mapping, &options.domains);
                 }
             }
         }
@@ -99,7 +104,11 @@ impl NameReader {
         }
         if !is_url {
             // pandas writes the numbers of a column with gaps as `4711.0`. But `2.0` can be a version.
-            let is_number = |text: &&str| text.parse::<u64>().is_ok() && product != Some(Product::Stint);
+            let is_number = |text: &&str| {
+                text.parse::<u64>().is_ok()
+                    && product != Some(Product::Stint)
+                    && !(options.update && field == Field::FormerCodes)
+            };
             if let Some(number) = path.strip_suffix(".0").filter(is_number)
                 && (number.len() > 2 || options.may_restore)
             {
@@ -108,13 +117,16 @@ impl NameReader {
             }
             return Ok(vec![check(&path)?]);
         }
-        let is_end = |name: &str| path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'));
-        let same: Vec<String> = known.iter().map(|known| known.name.clone()).filter(|name| is_end(name)).collect();
+        let same: Vec<String> =
+            known.iter().map(|known| known.name.clone()).filter(|name| ends_with_name(&path, name)).collect();
         if !same.is_empty() && host.is_none_or(|host| !is_shortener(host)) {
             return Ok(same);
         }
         let (folder, last) = path.rsplit_once('/').unwrap_or(("", &path));
         let choice = options.folder.unwrap_or_else(|| match product {
+            // The folder can be the path of another deployment, or a part of a name that somebody has typed.
+            Some(Product::Stint) if options.update => Folder::Both,
+            _ if options.has_one_folder => Folder::Both,
             // Keep only the last path segment. YOURLS has no slashes in names, and Stint's export has names with
             // slashes in the column `code`.
             Some(Product::Stint | Product::Yourls) => Folder::Drop,
@@ -128,11 +140,55 @@ impl NameReader {
         match choice {
             Folder::Both if !folder.is_empty() => {
                 notes.push(Note::BothFolders);
-                Ok([check(last)?].into_iter().chain(check_on(None, &path).ok()).collect())
+                let mut both: Vec<_> = [check(last)?].into_iter().chain(check_on(None, &path).ok()).collect();
+                // An update overwrites the link with the first name, and the name without the folder is only a guess.
+                if options.update {
+                    both.reverse();
+                }
+                Ok(both)
             }
             Folder::Keep | Folder::Both => Ok(vec![check(&path)?]),
             Folder::Drop => Ok(vec![check(last)?]),
         }
+    }
+}
+
+/// The name in a short URL, if no folder needs to be guessed: in an update and in Stint's own table, a short URL of
+/// this server means its whole path.
+fn exact_name(short_url: &str, product: Option<Product>, known: &[Found], options: &Options) -> Option<String> {
+    if options.folder.is_some() || !(options.update || product == Some(Product::Stint)) {
+        return None;
+    }
+    let (host, path) = host_and_path(short_url);
+    let path = decode(path);
+    // The export of another shortener on this host shows which part of the path was that shortener's folder.
+    let is_folder_known = match product {
+        None | Some(Product::Stint) => false,
+        Some(other) => other == Product::Yourls || known.iter().any(|it| ends_with_name(&path, &it.name)),
+    };
+    let name = host.map_or(Some(&*path), |host| options.domains.own_name(host, &path))?;
+    (!is_folder_known && !name.is_empty()).then(|| name.to_owned())
+}
+
+fn ends_with_name(path: &str, name: &str) -> bool {
+    path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
+}
+
+/// Adds a name to those of a row, unless it is among them. `is_exact` is for a name from [`exact_name`].
+fn add(names: &mut Vec<Found>, new: Found, is_exact: bool, mapping: &Mapping, domains: &Domains) {
+    let Some(first) = names.first() else { return names.push(new) };
+    let is_repeat = if new.may_repeat {
+        // On the first domain, a name that can be a generated code is the link's code anyway.
+        new.name == first.name && first.host.as_ref().is_some_and(|host| !domains.open.contains(host))
+    } else {
+        names.iter().any(|known| known.name == new.name && known.host == new.host)
+    };
+    // The short URL says which link is meant, not a column that has only its end, or that "Save as CSV" has copied.
+    let is_copy =
+        mapping.may_be_saved_table && mapping.columns[first.column].name == "code" && first.name.contains('/');
+    let comes_first = is_exact && first.host.is_none() && (is_copy || ends_with_name(&new.name, &first.name));
+    if !is_repeat {
+        names.insert(if comes_first { 0 } else { names.len() }, new);
     }
 }
 

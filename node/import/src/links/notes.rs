@@ -66,9 +66,29 @@ pub enum Note {
     OwnParameters,
     /// An update doesn't change the device targets of an existing link.
     RulesStay,
+    /// An update doesn't change the clicks, visits and creation date of an existing link.
+    HistoryStays,
+    /// The row has UTM parameters, but no target to add them to.
+    CampaignWithoutTarget,
 }
 
 impl Note {
+    /// Whether the note would be wrong for a link that an update finds.
+    pub(super) const fn is_only_for_new_links(self) -> bool {
+        matches!(
+            self,
+            Self::NoPassword
+                | Self::Disabled
+                | Self::BadDate
+                | Self::BadClicks
+                | Self::RedirectRules
+                | Self::ForwardsQuery
+                | Self::ForwardsPath
+                | Self::SeveralDomains
+                | Self::Wildcard
+        )
+    }
+
     pub(super) const fn hint(self) -> Option<Hint> {
         match self {
             Self::NoTimeZone => Some(Hint::NoTimeZone),
@@ -126,6 +146,10 @@ impl fmt::Display for Note {
             Self::AnyDashes => f.write_str("the name worked without its dashes too; here, that needs another name"),
             Self::OwnParameters => f.write_str("a visitor's parameter no longer replaces one that the target has"),
             Self::RulesStay => f.write_str("if the link exists, it keeps its rules and its targets for devices"),
+            Self::HistoryStays => {
+                f.write_str("the link exists, so the row's clicks, visits and creation date are ignored")
+            }
+            Self::CampaignWithoutTarget => f.write_str("without a column of targets, the UTM columns are ignored"),
             Self::BothFolders => {
                 f.write_str("all short URLs have the same folder, so each name works with and without it")
             }

@@ -12,11 +12,11 @@ use super::notes::Note;
 use super::options::Options;
 use super::row::{Route, Row};
 use super::summary::Layout;
-use super::update::{fields_of_object, mark_as_update};
+use super::update::{fields_of_object, keep_target, mark_as_update};
 use crate::address::host_in;
 use crate::field::{Field, chosen};
 use crate::plan::Format;
-use crate::plan::columns::Mapping;
+use crate::plan::columns::{Column, Mapping};
 use crate::plan::products::Product;
 use crate::record::Record;
 use crate::refusal::{Refusal, Remedy};
@@ -105,7 +105,11 @@ impl Objects {
         if let (Ok(Some(link)), Some(fields)) = (&mut link, fields) {
             mark_as_update(link, &fields, false);
         }
-        Row { routes, notes, ..Row::new(link) }
+        let mut row = Row { routes, notes, ..Row::new(link) };
+        if update && row.requests().any(|link| link.get("url").is_none()) {
+            keep_target(&mut row);
+        }
+        row
     }
 
     /// Sets the domain of a link in Stint's own format. An explicit `domain` must be registered on this server.
@@ -227,8 +231,9 @@ impl Objects {
             }
         };
         let is_target = |(_, cell): &(_, &Cow<'_, str>)| cell.starts_with("http") && cell.contains("://");
-        let unknown =
-            mapping.columns.iter().zip(&cells).filter(|(column, _)| column.field == Field::Ignore).find(is_target);
+        let is_open =
+            |it: &Column| it.field == Field::Ignore && chosen(&self.converter.options.columns, &it.name).is_none();
+        let unknown = mapping.columns.iter().zip(&cells).filter(|(column, _)| is_open(column)).find(is_target);
         if let Some((column, _)) = unknown.filter(|_| mapping.find(Field::Url).is_none()) {
             if cells.len() > 1 && column.name.contains('.') && cells.iter().all(|cell| cell.contains("://")) {
                 let cause = "the names are in groups; put them into one object, for example with `jq add`";

@@ -39,6 +39,8 @@ pub struct Options {
     pub encoding: Option<&'static Encoding>,
     /// Whether `https://example.com/go/sale` gets the name `go/sale`, `sale`, or both.
     pub folder: Option<Folder>,
+    /// Whether all short URLs have the same folder, which then counts as [`Folder::Both`]. A preview sets it.
+    pub has_one_folder: bool,
     /// The user's field for each column, by heading. Without a header row, the headings are `1`, `2` and so on.
     pub columns: Vec<(String, Field)>,
     /// The sheet of a workbook. By default, the first one that has a URL.
@@ -83,6 +85,7 @@ impl Options {
             columns: self.columns.clone(),
             short_hosts: first.iter().chain(open).chain(closed).cloned().collect(),
             related: Arc::clone(&self.related),
+            needs_targets: !self.update,
             recognise: crate::plan::columns::recognise,
         }
     }

@@ -61,7 +61,8 @@ pub fn preview<R: Read + Send + 'static>(
         let before = suggested.len();
         for doubt in doubts.iter().filter(|_| before < MAX_SUGGESTED) {
             let answer = doubt.refusal.remedy.as_ref().map(Remedy::suggestion).unwrap_or_default();
-            if !answer.is_empty()
+            let has_target = |choices: &[(String, Field)]| choices.iter().any(|(_, field)| *field == Field::Url);
+            if !(answer.is_empty() || has_target(&answer) && has_target(&suggested))
                 && answer.iter().all(|(name, _)| !name.is_empty() && chosen(&options.columns, name).is_none())
             {
                 answered.push(doubt.clone());
@@ -104,15 +105,15 @@ impl Preview {
         let (mut summary, mut rows) = (Summary::default(), 0);
         let (unit, mut hosts) = (reader.layout().unit, BTreeSet::new());
         for row in &mut reader {
-            let row = row?;
-            let outcome = forecast.of(&row, unit);
+            let mut row = row?;
             for route in &row.routes {
                 if hosts.len() < MAX_HOSTS && !hosts.contains(&route.host) {
                     hosts.insert(route.host.clone());
                 }
             }
             search.examine(&row, &options.domains);
-            summary.add(&row, outcome.as_ref());
+            forecast.check(&mut row);
+            summary.add(&row, forecast.of(&row, unit, &mut std::iter::empty()).as_ref());
             rows += 1;
         }
         let has_history = reader.has_history() || summary.has(Note::FurtherName);

@@ -26,6 +26,7 @@ pub struct Reader {
     unit: &'static str,
     /// In an update, the names of the rows so far.
     earlier_rows: Option<Forecast>,
+    public_url: Option<Arc<str>>,
 }
 
 impl Reader {
@@ -42,6 +43,7 @@ impl Reader {
         Ok(Self {
             unit: input.records.describe().unit,
             earlier_rows: options.update.then(|| Forecast::new(options)),
+            public_url: options.domains.public_url.as_deref().map(Into::into),
             input,
             objects,
             has_failed: false,
@@ -52,6 +54,7 @@ impl Reader {
     pub fn layout(&self) -> Layout {
         let Description { format, kind, unit, remarks, encoding } = self.input.records.describe();
         let mut layout = Layout { remarks, ..self.objects.describe(format, &kind, unit) };
+        layout.remarks.extend(self.objects.converter.survey.remark());
         if let Some(encoding) = encoding {
             layout.source = Hint::OtherEncoding.after(format!("{}, in {}", layout.source, encoding.name()));
         }
@@ -63,7 +66,7 @@ impl Reader {
         let Converter { options, dates, names, survey, .. } = &self.objects.converter;
         Options {
             dates: options.dates.or(dates.settled()),
-            folder: options.folder.or_else(|| names.settled()),
+            has_one_folder: options.has_one_folder || names.have_one_folder(),
             encoding: options.encoding.or_else(|| self.input.records.settled_encoding()),
             columns: options.columns.iter().cloned().chain(survey.extra_names.dropped()).collect(),
             related: Arc::new(self.input.records.related()),
@@ -113,6 +116,8 @@ impl Iterator for Reader {
         Some(row.transpose()?.map(|row| {
             let mut row = self.objects.converter.options.chains.apply(row);
             if let Some(earlier) = &mut self.earlier_rows {
+                row.is_update = true;
+                row.public_url.clone_from(&self.public_url);
                 earlier.guard_earlier_rows(&mut row, self.unit);
             }
             if let Err(refusal) = &row.link {

@@ -1,13 +1,11 @@
-//! A row of an input with its link, and the result of the row.
+//! A row of an input with the requests for its links.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::notes::Note;
 use crate::field::Field;
-use crate::hint::{Hint, Message};
 use crate::plan::columns::Mapping;
 use crate::record::Record;
 use crate::refusal::Refusal;
@@ -30,11 +28,16 @@ pub struct Row {
     /// Warnings about what the link loses or what changes.
     pub notes: Vec<Note>,
     pub(super) origin: Option<Origin>,
-    /// The row's original create request, if its target is another row's short URL, and the row was therefore merged
-    /// into that row's link or refused.
+    /// The row's original create request, if the row was refused later, or merged into the link of the row at which its
+    /// target points.
     pub(super) pointer: Option<Record>,
     /// Whether an earlier row of the input has the same link, because one points at the other.
     pub(super) shares_link: bool,
+    pub(super) is_update: bool,
+    /// In an update: the server's public URL, to name links that don't exist yet.
+    pub(super) public_url: Option<Arc<str>>,
+    /// Why the row can only change a live link, for example because it has no target.
+    pub(super) why_no_new_link: Option<String>,
 }
 
 /// Maps a host in the input to the short domain that gets its names.
@@ -58,28 +61,11 @@ pub(super) struct Origin {
     pub(super) printed: Vec<(String, String)>,
 }
 
-/// The result of a row.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
-    /// The row has a link.
-    Made {
-        /// 201 for a new link, and 200 for one that existed.
-        status: u16,
-        code: String,
-        short_url: String,
-        change: Change,
-    },
-    /// The row failed.
-    Refused(Refusal),
-}
-
-/// What an update has done to a link that existed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct Change {
-    /// The fields that have new values.
-    pub changed: Vec<String>,
-    pub was_deleted: bool,
+impl Route {
+    /// Whether the names leave their host, because it is no short domain.
+    pub(super) fn is_move(&self) -> bool {
+        self.host != self.to && !self.host.is_empty()
+    }
 }
 
 impl Row {
@@ -95,6 +81,9 @@ impl Row {
             origin: None,
             pointer: None,
             shares_link: false,
+            is_update: false,
+            public_url: None,
+            why_no_new_link: None,
         }
     }
 
@@ -103,93 +92,56 @@ impl Row {
         Self { line, end, size: self.size + size, ..self }
     }
 
-    /// The outcome if the server has a link for the row. A row that only added a name reports that name as its code.
-    pub fn made(&self, status: u16, code: String, short_url: String, change: Change) -> Outcome {
-        let own = self.pointer.as_ref().and_then(|pointer| pointer.text("alias"));
-        match own.zip(short_url.strip_suffix(&code)) {
-            Some((name, base)) => {
-                Outcome::Made { status, code: name.to_owned(), short_url: format!("{base}{name}"), change }
-            }
-            None => Outcome::Made { status, code, short_url, change },
+    /// The row's own request, and then its siblings. None if the row is skipped or refused.
+    pub fn requests(&self) -> impl Iterator<Item = &Record> {
+        self.link.iter().flatten().flat_map(|link| std::iter::once(link).chain(&self.siblings))
+    }
+
+    pub(super) fn requests_mut(&mut self) -> impl Iterator<Item = &mut Record> {
+        self.link.iter_mut().flatten().chain(&mut self.siblings)
+    }
+
+    /// Replaces the row's requests by a refusal. The results still show its target.
+    pub(super) fn refuse(&mut self, refusal: Refusal) {
+        let request = std::mem::replace(&mut self.link, Err(refusal)).ok().flatten();
+        self.pointer = self.pointer.take().or(request);
+    }
+
+    /// Lets the server only check the row's requests.
+    pub fn mark_as_dry_run(&mut self) {
+        self.requests_mut().for_each(|request| request.set_mode("dry_run", true));
+    }
+
+    /// Lets the row only change a live link, for this reason.
+    pub(super) fn forbid_new_link(&mut self, why: impl Into<String>) {
+        self.requests_mut().for_each(|request| request.set_mode("needs_link", true));
+        self.why_no_new_link = Some(why.into());
+    }
+
+    pub(super) fn text(&self, field: &str) -> Option<&str> {
+        self.requests().next()?.text(field)
+    }
+
+    /// Whether the row can have a value for this field. Stint's own JSON can have all.
+    pub(super) fn has_column(&self, field: Field) -> bool {
+        self.origin.as_ref().is_none_or(|origin| origin.mapping.find(field).is_some())
+    }
+
+    /// The short URL that one of the row's requests asks for. Empty if the request has no name.
+    pub(super) fn short_url(&self, request: &Record) -> String {
+        let public_url = self.public_url.as_deref().unwrap_or_default();
+        match (request.text("alias"), request.text("domain")) {
+            (None, _) => String::new(),
+            (Some(name), None) => format!("{public_url}/{name}"),
+            (Some(name), Some(host)) => format!("https://{}/{name}", idna::domain_to_unicode(host).0),
         }
-    }
-
-    /// Merges the two predictions of a dry run: `forecast` knows the earlier rows, and `of_server` the
-    /// existing links and settings.
-    pub fn foreseen(&self, forecast: Outcome, of_server: Outcome) -> Outcome {
-        let is_first = matches!(forecast, Outcome::Made { status: 201, .. }) && !self.shares_link;
-        let changes_own_link = self.shares_link
-            && self.pointer.is_none()
-            && matches!(&of_server, Outcome::Made { change, .. } if !change.was_deleted && !change.changed.is_empty());
-        let knows_more = changes_own_link || matches!(of_server, Outcome::Refused(_));
-        if is_first || !of_server.has_link() || knows_more && matches!(forecast, Outcome::Made { .. }) {
-            of_server
-        } else {
-            forecast
-        }
-    }
-
-    /// The outcome if the server refuses the link because of `field`. It names the field's column.
-    pub fn refused(&self, status: u16, kind: &str, field: Option<&str>, detail: &str) -> Outcome {
-        let column = field.and_then(|field| self.column_of(field));
-        let lacking = detail.split('`').nth(1).filter(|name| status == 409 && self.has_further_name(name));
-        let (cause, link_exists) = match self.field("alias").and_then(Value::as_str).zip(lacking) {
-            Some((alias, name)) if alias != name => {
-                (format!("the link exists as `{alias}`, but lacks the name `{name}`: {detail}"), true)
-            }
-            _ if status == 409
-                && self.link.iter().flatten().any(|link| link.is_deleted() && link.get("mode").is_some()) =>
-            {
-                ("the row is of a deleted link, but its name is in use; an import deletes no link".to_owned(), false)
-            }
-            _ => (detail.to_owned(), false),
-        };
-        let is_taken = status == 409 && !link_exists && detail.contains("belongs to another link");
-        let may_update = is_taken && self.field("mode").is_none() && self.field("url").is_some_and(|url| url != "");
-        Outcome::Refused(Refusal {
-            status,
-            kind: kind.to_owned(),
-            column,
-            cause: Message { text: cause, hint: may_update.then_some(Hint::Update) },
-            remedy: None,
-            link_exists,
-        })
-    }
-
-    /// The outcome if the server has created the link, but refuses one of its [`siblings`](Self::siblings).
-    pub fn lacking(&self, sibling: &Record, status: u16, kind: &str, detail: &str) -> Outcome {
-        let [alias, name] =
-            [self.field("alias"), sibling.get("alias")].map(|it| it.and_then(Value::as_str).unwrap_or_default());
-        let domain = sibling.get("domain").and_then(Value::as_str).unwrap_or("the first domain");
-        let cause = format!("the link exists as `{alias}`, but lacks the name `{name}` on {domain}: {detail}");
-        Outcome::Refused(Refusal {
-            status,
-            kind: kind.to_owned(),
-            column: None,
-            cause: cause.into(),
-            remedy: None,
-            link_exists: true,
-        })
-    }
-
-    fn field(&self, name: &str) -> Option<&Value> {
-        self.link.iter().flatten().find_map(|link| link.get(name))
-    }
-
-    /// Whether `name` is one of the additional names, which the server adds after it has created the link.
-    fn has_further_name(&self, name: &str) -> bool {
-        self.field("restore").is_some_and(|restore| {
-            restore["former_codes"]
-                .as_array()
-                .is_some_and(|names| names.iter().chain([&restore["drawn_code"]]).any(|it| it == name))
-        })
     }
 
     pub(super) fn column_of(&self, field: &str) -> Option<String> {
         let Origin { mapping, names, .. } = self.origin.as_ref()?;
         let at = match field.trim_start_matches("restore.").split(['.', '[']).next()? {
             // The server reports any of a link's names as `alias`.
-            "alias" | "former_codes" | "drawn_code" => {
+            "alias" | "other_names" | "former_codes" | "drawn_code" => {
                 let (first, last) = (*names)?;
                 let (first, last) = (&mapping.columns[first].name, &mapping.columns[last].name);
                 return Some(if first == last { first.clone() } else { format!("{first}\" or \"{last}") });
@@ -198,45 +150,5 @@ impl Row {
             field => mapping.find(field.parse::<Field>().ok()?)?,
         };
         Some(mapping.columns[at].name.clone())
-    }
-
-    /// The row's entry in the results file.
-    pub fn entry(&self, outcome: &Outcome) -> Record {
-        let url = self.pointer.as_ref().map_or_else(|| self.field("url"), |pointer| pointer.get("url")).cloned();
-        let url = url.unwrap_or_else(|| self.origin.as_ref().and_then(|origin| origin.url.clone()).into());
-        let line = Value::from(self.line);
-        let mut entry = match outcome {
-            Outcome::Made { status, code, short_url, .. } => Record::from_iter([
-                ("line", line),
-                ("status", (*status).into()),
-                ("code", code.as_str().into()),
-                ("short_url", short_url.as_str().into()),
-                ("url", url),
-            ]),
-            Outcome::Refused(refusal) => Record::from_iter([
-                ("line", line),
-                ("status", refusal.status.into()),
-                ("type", refusal.kind.as_str().into()),
-                ("detail", refusal.to_string().into()),
-                ("url", url),
-            ]),
-        };
-        if let Outcome::Made { change, .. } = outcome
-            && *change != Change::default()
-        {
-            entry.set("changed", change.changed.clone());
-            entry.set("was_deleted", change.was_deleted);
-        }
-        if let (Outcome::Refused(Refusal { link_exists: true, .. }), Some(alias)) = (outcome, self.field("alias")) {
-            entry.set("code", alias.clone());
-        }
-        entry
-    }
-}
-
-impl Outcome {
-    /// Whether the row's link exists, even if it lacks a name.
-    pub const fn has_link(&self) -> bool {
-        matches!(self, Self::Made { .. } | Self::Refused(Refusal { link_exists: true, .. }))
     }
 }

@@ -5,15 +5,17 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::effect::{Effect, EffectKind};
 use super::notes::Note;
-use super::row::{Change, Outcome, Route, Row};
-use crate::field::{Field, chosen};
+use super::outcome::{Made, Outcome};
+use super::row::{Route, Row};
+use crate::field::{Field, chosen, plain};
 use crate::hint::{Hint, Message, Wording};
 use crate::plan::Format;
 use crate::plan::survey::PlannedColumn;
-use crate::refusal::quote;
+use crate::record::Record;
 
-/// How many refused rows a summary names.
+/// How many refused rows a summary names, and how many links of each kind in an update.
 const REFUSALS: usize = 100;
 /// How many row numbers a summary lists for each note.
 const NOTED: usize = 5;
@@ -50,7 +52,7 @@ pub struct Summary {
     /// The `reused` rows whose link was changed or undeleted.
     #[serde(default)]
     pub updated: u64,
-    /// How many deleted links were brought back.
+    /// The `updated` rows whose link was deleted.
     #[serde(default)]
     pub returned: u64,
     /// The first rows that undelete a link, as row number and description. `first_changes` lists other updates.
@@ -58,6 +60,17 @@ pub struct Summary {
     pub first_returns: Vec<(u64, String)>,
     #[serde(default)]
     pub first_changes: Vec<(u64, String)>,
+    /// The first new links of an update, and those with ignored cells.
+    #[serde(default)]
+    first_others: Vec<(u64, String)>,
+    /// How many links these three lists leave out.
+    #[serde(default)]
+    unlisted: u64,
+    #[serde(default)]
+    pub links: LinkCounts,
+    /// The hosts that aren't short domains, and whose rows change links on the domain that stands in for them.
+    #[serde(skip)]
+    guessed_routes: Vec<Route>,
     /// Whether all refused and changed rows are listed, instead of only the first.
     #[serde(skip)]
     is_unabridged: bool,
@@ -78,7 +91,22 @@ pub struct Summary {
     has_more_hosts: bool,
 }
 
+/// What an update does to how many links. All are 0 for other imports.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkCounts {
+    pub new: u64,
+    pub changed: u64,
+    /// The deleted links that come back.
+    pub returned: u64,
+    pub unchanged: u64,
+}
+
 impl Layout {
+    /// Whether a choice for this heading would apply to a column.
+    pub fn has_column(&self, heading: &str) -> bool {
+        self.columns.iter().any(|column| plain(&column.name) == plain(heading))
+    }
+
     /// The source, and each column with its field and some cells. The `suggested` fields get a question mark.
     pub fn plan(&self, suggested: &[(String, Field)]) -> Vec<String> {
         // Hide `has_options` if it is ignored: Stint's own export has the options in other columns.
@@ -109,47 +137,70 @@ impl Summary {
         Self { is_unabridged: true, ..Self::default() }
     }
 
-    fn add_change(&mut self, row: &Row, short_url: &str, Change { changed, was_deleted }: &Change) {
-        self.updated += 1;
-        self.returned += u64::from(*was_deleted);
-        let list = if *was_deleted { &mut self.first_returns } else { &mut self.first_changes };
+    fn add_effect(&mut self, row: &Row, effect: &Effect) {
+        let LinkCounts { new, changed, returned, unchanged } = &mut self.links;
+        match effect.kind {
+            EffectKind::Returned => *returned += 1,
+            EffectKind::Changed => *changed += 1,
+            EffectKind::New => *new += 1,
+            EffectKind::Unchanged if !row.shares_link => *unchanged += 1,
+            EffectKind::Unchanged | EffectKind::Named => {}
+        }
+        for route in row.routes.iter().filter(|route| effect.kind.is_change() && route.is_move()) {
+            if self.guessed_routes.len() < HOSTS && !self.guessed_routes.contains(route) {
+                self.guessed_routes.push(route.clone());
+            }
+        }
+        let list = match effect.kind {
+            EffectKind::Returned => &mut self.first_returns,
+            EffectKind::Changed => &mut self.first_changes,
+            _ if effect.is_listed() => &mut self.first_others,
+            _ => return,
+        };
         if list.len() < REFUSALS || self.is_unabridged {
-            let target = row.link.iter().flatten().find_map(|link| link.text("url")).unwrap_or_default();
-            let mut parts: Vec<String> = Vec::from_iter(was_deleted.then(|| "was deleted, and comes back".to_owned()));
-            let others: Vec<_> = changed.iter().map(String::as_str).filter(|field| *field != "url").collect();
-            parts.extend((others.len() < changed.len()).then(|| format!("new target {}", quote(target))));
-            parts.extend((!others.is_empty()).then(|| format!("changes {}", others.join(", "))));
-            list.push((row.line, format!("{short_url}: {}", parts.join("; "))));
+            list.push((row.line, effect.text()));
+        } else {
+            self.unlisted += 1;
         }
     }
 
     /// Counts a row. A skipped one has no outcome.
     pub fn add(&mut self, row: &Row, outcome: Option<&Outcome>) {
-        match outcome {
+        let effects = outcome.map_or(&[][..], |outcome| &outcome.effects);
+        for effect in effects {
+            self.add_effect(row, effect);
+        }
+        let has = |kind: EffectKind| effects.iter().any(|effect| effect.kind == kind);
+        match outcome.map(|outcome| &outcome.result) {
             None => {}
-            Some(Outcome::Made { status: 200, short_url, change, .. }) => {
-                let is_change = *change != Change::default() && !(row.shares_link && row.pointer.is_some());
-                if is_change {
-                    self.add_change(row, short_url, change);
-                }
+            Some(Ok(Made { is_new: true, .. })) => self.created += 1,
+            Some(Ok(_)) => {
+                let is_change = has(EffectKind::Changed) || has(EffectKind::Returned);
                 self.reused += 1;
+                self.updated += u64::from(is_change);
+                self.returned += u64::from(has(EffectKind::Returned));
                 self.further_names += u64::from(row.shares_link && !is_change);
             }
-            Some(Outcome::Made { .. }) => self.created += 1,
-            Some(Outcome::Refused(refusal)) => {
+            Some(Err(refusal)) => {
                 self.refused += 1;
                 self.incomplete += u64::from(refusal.link_exists);
                 if self.first_refusals.len() < REFUSALS || self.is_unabridged {
                     self.first_refusals.push((row.line, refusal.to_string()));
                 }
-                return;
+                if effects.is_empty() {
+                    return;
+                }
             }
         }
         for route in row.routes.iter().filter(|_| outcome.is_some()) {
             self.count(route);
         }
-        for note in &row.notes {
-            let (count, lines) = self.notes.entry(*note).or_default();
+        let has_existed = !effects.is_empty() && !has(EffectKind::New) && !row.shares_link;
+        let has_history =
+            |link: &Record| ["created_at", "clicks", "visits"].iter().any(|it| link.restored(it).is_some());
+        let notes = row.notes.iter().copied().filter(|note| !(has_existed && note.is_only_for_new_links()));
+        for note in notes.chain((has_existed && row.requests().any(has_history)).then_some(Note::HistoryStays)) {
+            let (count, lines) = self.notes.entry(note).or_default();
             *count += 1;
             if lines.len() < NOTED {
                 lines.push(row.line);
@@ -169,7 +220,7 @@ impl Summary {
 
     /// The recorded hosts whose names move to a different short domain.
     fn other_hosts(&self) -> impl Iterator<Item = &str> {
-        let moved = self.routes.iter().filter(|(route, _)| route.host != route.to && !route.host.is_empty());
+        let moved = self.routes.iter().filter(|(route, _)| route.is_move());
         moved.map(|(route, _)| route.host.as_str())
     }
 
@@ -187,6 +238,15 @@ impl Summary {
         let more =
             self.has_more_hosts.then(|| format!("only the first {HOSTS} hosts that aren't short domains are listed"));
         self.routes.iter().map(describe).chain(more).collect()
+    }
+
+    /// A warning for each host that isn't a short domain, if its rows change links all the same.
+    pub fn guessed_hosts(&self) -> Vec<String> {
+        let describe = |Route { host, to }: &Route| {
+            let [host, to] = [host, to].map(|host| idna::domain_to_unicode(host).0);
+            format!("{host} is no short domain here, so its rows change the links with the same names on {to}")
+        };
+        self.guessed_routes.iter().map(describe).collect()
     }
 
     /// How many distinct links the rows result in. Rows that only add a name to another row's link don't count.
@@ -211,13 +271,26 @@ impl Summary {
         self.notes.iter().map(describe).collect()
     }
 
-    /// The source, the columns, the notes and the first refusals, as lines of text.
+    /// The source, the columns, the notes, the differences of an update and the first refusals, as lines of text.
     pub fn report(&self, layout: &Layout) -> Vec<String> {
         let (unit, mut lines) = (layout.unit, layout.plan(&[]));
         lines.extend(self.routes());
         lines.extend(self.notes(unit, Hint::as_flags).into_iter().map(|note| format!("note: {note}")));
-        let rows = self.first_returns.iter().chain(&self.first_changes).chain(&self.first_refusals);
-        lines.extend(rows.map(|(line, detail)| format!("{unit} {line}: {detail}")));
+        for (line, effect) in self.first_returns.iter().chain(&self.first_changes).chain(&self.first_others) {
+            lines.extend(format!("{unit} {line}: {effect}").lines().map(str::to_owned));
+        }
+        if self.unlisted > 0 {
+            lines.push(format!("{} more links aren't listed; the file of --results has them all", self.unlisted));
+        }
+        lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
+        if self.links != LinkCounts::default() {
+            let LinkCounts { new, changed, returned, unchanged } = self.links;
+            let returned = if returned == 0 { String::new() } else { format!(" {returned} brought back,") };
+            let refused = self.refused - self.incomplete;
+            lines.push(format!(
+                "links: {new} new, {changed} changed,{returned} {unchanged} unchanged, {refused} refused"
+            ));
+        }
         lines
     }
 }

@@ -2,12 +2,15 @@
 
 use std::borrow::Cow;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use stint_model::domain::spreadsheet::unquote;
 
+use super::row::Row;
 use crate::field::Field;
 use crate::plan::cells::{is_any, redirect_status};
 use crate::plan::columns::{Column, Mapping};
 use crate::record::Record;
+use crate::refusal::Refusal;
 
 /// The fields that an empty cell clears in an update.
 const CLEARABLE: [Field; 9] = [
@@ -30,7 +33,9 @@ pub(super) fn fields_of_cells(mapping: &Mapping, cells: &[Cow<'_, str>]) -> Vec<
     let is_set = |(at, column): &(usize, &Column)| {
         let cell = cells.get(*at).map_or("", |cell| cell.trim());
         let is_ignored = column.field == Field::RedirectStatus && !cell.is_empty() && redirect_status(cell).is_none();
-        CLEARABLE.contains(&column.field) && !is_ignored
+        // A `_redirects` file has this cell only for lines with `:splat`.
+        let is_absent = column.field == Field::ForwardPath && cell.is_empty() && !mapping.implied.is_empty();
+        CLEARABLE.contains(&column.field) && !is_ignored && !is_absent
             || LIMITS.contains(&column.field) && is_any(cell, &["never", "unlimited"])
             || column.field == Field::Rules && cell.contains('{')
     };
@@ -58,6 +63,41 @@ pub(super) fn mark_as_update(request: &mut Record, fields: &[Field], needs_passw
     let protection = LIMITS.iter().chain(&[Field::Password, Field::Disabled]).map(Field::to_string);
     let mut names: Vec<String> = protection.filter(|name| request.get(name).is_some()).collect();
     names.extend(request.restored("password_hash").map(|_| "password".to_owned()));
-    names.extend(fields.iter().map(|field| field.api_name()).chain(["url", "other_names"].map(str::to_owned)));
+    names.extend(fields.iter().map(|field| field.api_name()));
+    names.extend(request.get("url").map(|_| "url".to_owned()));
+    names.push("other_names".to_owned());
     request.set("mode", json!({ "update": names, "needs_password": needs_password }));
+}
+
+/// Lets a row without a target change a live link, and nothing else.
+pub(super) fn keep_target(row: &mut Row) {
+    if row.text("alias").is_some() {
+        row.requests_mut().for_each(|request| request.set("url", ""));
+        row.forbid_new_link("it has no target");
+    } else if row.requests().next().is_some() {
+        row.refuse(Refusal::new(422, "invalid-url", "the row has neither a name nor a target"));
+    }
+}
+
+/// Keeps a link's texts if their cells are still as "Save as CSV" wrote them. Without its other columns, that table
+/// looks hand-made, and is read differently: `a|b` as two tags, `N/A` as no notes, and a title without double spaces.
+pub(super) fn keep_unedited_texts(request: &mut Record, mapping: &Mapping, cells: &[Cow<'_, str>]) {
+    let mut unedited = Map::new();
+    for (column, cell) in mapping.columns.iter().zip(cells).filter(|(it, cell)| it.field.is_text() && !cell.is_empty())
+    {
+        let (field, text) = (column.field.api_name(), unquote(cell));
+        let saved: Value = if column.field == Field::Tags { text.split(", ").collect() } else { text.into() };
+        let read = match field.split_once('.') {
+            Some((parent, inner)) => request.get(parent).and_then(|parent| parent.get(inner)),
+            None => request.get(&field),
+        };
+        // No tag has a comma.
+        let is_possible = column.field != Field::Tags || !cell.replace(", ", "").contains(',');
+        if is_possible && read != Some(&saved) {
+            unedited.insert(field, saved);
+        }
+    }
+    if !unedited.is_empty() && request.get("mode").is_some() {
+        request.set_mode("keep_if", unedited);
+    }
 }

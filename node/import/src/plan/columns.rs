@@ -27,6 +27,8 @@ pub(crate) struct Mapping {
     pub(crate) is_decided: Vec<bool>,
     /// The options that all links of the product have, although no column says so.
     pub(crate) implied: &'static [Field],
+    /// Whether the columns can be from "Save as CSV", even if somebody has deleted most of them.
+    pub(crate) may_be_saved_table: bool,
 }
 
 /// The state while fields are assigned to columns.
@@ -123,6 +125,8 @@ impl Mapping {
         ranked.sort_by_key(|at| fields[*at]);
         let column = |(name, field): (String, Option<Field>)| Column { name, field: field.unwrap_or(Field::Ignore) };
         Self {
+            may_be_saved_table: matches!(product, None | Some(Product::Stint))
+                && names.iter().any(|it| it == "short_url"),
             columns: names.into_iter().zip(fields).map(column).collect(),
             names: ranked,
             product,

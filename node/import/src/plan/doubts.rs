@@ -26,7 +26,9 @@ const UNLIKELY: &str = "note comment descr campaign categor owner author user cu
 /// Substrings of headings whose columns probably hold names of links.
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
 /// Whole headings under which plain words in lower case, such as `rota`, are names.
-const VAGUE: &str = "name linkname from page old";
+const VAGUE: &str = "name linkname from page old go go/ golink golinks go/link goname golinkname handle linkhandle \
+                     urlhandle urlname urlkey linkkey urlpath linkpath urlsuffix linksuffix urlending linkending stub \
+                     permalink redirect mnemonic";
 /// The longest random text that counts as a code, unless the heading matches `NAMING`. Longer texts are database IDs.
 const LONGEST_CODE: usize = 23;
 
@@ -240,6 +242,14 @@ impl Doubt {
             3
         };
         self.is_certain || self.has_word && self.names.len() * 4 >= self.cells * quarters
+    }
+
+    /// Whether each cell is another word in lower case, under a heading that says nothing.
+    pub(crate) fn has_plain_words(&self) -> bool {
+        self.kind == Kind::Unknown
+            && self.cells > 2
+            && self.names.len() == self.cells
+            && self.names.iter().all(|name| name.chars().all(char::is_lowercase))
     }
 
     /// If this ignored column seems to hold targets, link names or access restrictions: the first affected row, and the

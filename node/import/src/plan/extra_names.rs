@@ -1,5 +1,5 @@
-//! Decides whether a column `keyword`, `link` or `url` beside the alias holds additional names. It does in shorteners'
-//! exports, but in hand-made tables it can hold advertising keywords or arbitrary URLs.
+//! Decides whether a column `keyword`, `link` or `url` beside other names or targets holds names. It does in
+//! shorteners' exports, but in hand-made tables it can hold advertising keywords or arbitrary URLs.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -9,6 +9,7 @@ use stint_model::domain::hosts::is_shortener;
 
 use super::cells::is_placeholder;
 use super::columns::Mapping;
+use super::targets::{IsOwn, adds_campaign};
 use crate::address::{decode, host_and_path};
 use crate::field::{Field, chosen, plain};
 
@@ -35,22 +36,40 @@ struct Evidence {
 
 impl ExtraNames {
     /// Adds a row's cells to the evidence.
-    pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], choices: &[(String, Field)]) {
+    pub(crate) fn examine(
+        &mut self,
+        mapping: &Mapping,
+        cells: &[Cow<'_, str>],
+        choices: &[(String, Field)],
+        is_own: IsOwn<'_>,
+    ) {
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
-        let Some((&first, others)) = mapping.names.split_first().filter(|_| self.cells < SAMPLE) else { return };
-        let Some(alias) = cell(first).filter(|_| mapping.columns[first].field == Field::Alias) else { return };
-        for &at in others {
+        let Some(&first) = mapping.names.first().filter(|_| self.cells < SAMPLE) else { return };
+        let alias = cell(first).filter(|_| mapping.columns[first].field == Field::Alias);
+        let target = mapping.find(Field::Url).and_then(cell).unwrap_or_default();
+        for &at in &mapping.names {
+            let Some(cell) = cell(at).filter(|cell| alias.is_some() && at != first || adds_campaign(target, cell))
+            else {
+                continue;
+            };
             let heading = &mapping.columns[at].name;
-            let Some(cell) = cell(at).filter(|_| chosen(choices, heading).is_none()) else { continue };
             let name = plain(heading);
-            if matches!(&*name, "keyword" | "link" | "url") && name != plain(&mapping.columns[first].name) {
-                self.cells += 1;
-                let evidence = self.columns.entry(heading.clone()).or_default();
-                if name == "keyword" {
-                    evidence.keyword(cell, alias);
-                } else {
-                    evidence.address(cell, alias);
-                }
+            let is_repeat = at != first && name == plain(&mapping.columns[first].name);
+            if !matches!(&*name, "keyword" | "link" | "url") || is_repeat || chosen(choices, heading).is_some() {
+                continue;
+            }
+            self.cells += 1;
+            let evidence = self.columns.entry(heading.clone()).or_default();
+            // If the user has chosen a column such as `New URL`, then `url` has the former targets.
+            let host = host_and_path(cell).0;
+            let is_former_target = choices.iter().any(|(_, field)| *field == Field::Url)
+                && (name == "url" || host == host_and_path(target).0)
+                && !host.is_some_and(is_shortener)
+                && !is_own(cell);
+            match alias {
+                Some(alias) if name == "keyword" => evidence.keyword(cell, alias),
+                Some(alias) if !is_former_target && !adds_campaign(target, cell) => evidence.address(cell, alias),
+                _ => (evidence.is_odd, evidence.others) = (true, evidence.others + 1),
             }
         }
     }

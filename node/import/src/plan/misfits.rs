@@ -8,7 +8,6 @@ use crate::field::{Field, is_among, plain};
 use crate::refusal::{Refusal, Remedy, quote};
 
 /// If a heading has one of these words, `start_date` and `end_date` may be the dates of an event, not of the link.
-/// not of the link.
 const OCCASIONS: &str = "event conference course webinar workshop session venue trip tour";
 
 #[derive(Debug)]

@@ -12,7 +12,9 @@ use super::extra_names::ExtraNames;
 use super::headings::protection;
 use super::misfits::Misfit;
 use super::products::Product;
+use super::targets::{IsOwn, Targets, adds_campaign};
 use crate::field::{Field, chosen, has_part, plain};
+use crate::hint::{Hint, Message};
 use crate::refusal::Refusal;
 
 /// How many distinct columns are tracked. In JSON, each object can have different fields.
@@ -34,7 +36,9 @@ pub struct PlannedColumn {
 #[derive(Debug)]
 pub(crate) struct Survey {
     choices: Vec<(String, Field)>,
+    is_update: bool,
     today: Today,
+    targets: Targets,
     pub(crate) extra_names: ExtraNames,
     pub(crate) product: Option<Product>,
     columns: IndexMap<(String, u8), Seen>,
@@ -81,10 +85,12 @@ impl Seen {
 }
 
 impl Survey {
-    pub(crate) fn new(choices: &[(String, Field)], today: Today) -> Self {
+    pub(crate) fn new(choices: &[(String, Field)], is_update: bool, today: Today) -> Self {
         Self {
             choices: choices.to_vec(),
+            is_update,
             today,
+            targets: Targets::default(),
             extra_names: ExtraNames::default(),
             product: None,
             columns: IndexMap::new(),
@@ -112,7 +118,18 @@ impl Survey {
                 seen.misfit.as_ref().filter(|_| self.extra_names.dropped().all(|(dropped, _)| dropped != *name));
             seen.doubt.verdict(name).or_else(|| misfit?.verdict(name, seen.field))
         };
-        self.columns.iter().filter_map(|((name, _), seen)| verdict(name, seen)).collect()
+        let of_targets = self.targets.verdict(self.is_update);
+        let is_asked = |name: &String| of_targets.as_ref().is_some_and(|(_, it)| it.column.as_ref() == Some(name));
+        let others = self.columns.iter().filter(|((name, _), _)| !is_asked(name));
+        of_targets.iter().cloned().chain(others.filter_map(|((name, _), seen)| verdict(name, seen))).collect()
+    }
+
+    /// Names a column of plain words if the links get generated codes. `wiki, rota` can't be told from `red, blue`, and
+    /// a question would stop ordinary sheets.
+    pub(crate) fn remark(&self) -> Option<Message> {
+        let has_names = self.columns.values().any(|seen| seen.field.is_name());
+        let ((name, _), _) = self.columns.iter().find(|(_, seen)| !has_names && seen.doubt.has_plain_words())?;
+        Some(Hint::ChooseNames.after(format!("the links get generated codes; if the column `{name}` has their names")))
     }
 
     /// Sets the mapping for the following rows, and starts tracking its new columns.
@@ -136,24 +153,33 @@ impl Survey {
 
     /// Adds a row's cells to the samples and checks of their columns. `names` has the link's names,
     /// unless they are refused.
-    pub(crate) fn examine(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>], names: Option<&Names>) {
-        self.extra_names.examine(mapping, cells, &self.choices);
+    pub(crate) fn examine(
+        &mut self,
+        line: u64,
+        mapping: &Mapping,
+        cells: &[Cow<'_, str>],
+        names: Option<&Names>,
+        is_own: IsOwn<'_>,
+    ) {
+        self.extra_names.examine(mapping, cells, &self.choices, is_own);
+        self.targets.examine(line, mapping, cells, &self.choices, is_own);
         let is_vague = |at: &usize| {
             let heading = &mapping.columns[*at].name;
             is_any(heading, &["url", "link"]) && chosen(&self.choices, heading).is_none()
         };
         let target = mapping.find(Field::Url).filter(is_vague).and_then(|at| cells.get(at));
         let host = target.zip(names).and_then(|(target, names)| short_host(target.trim(), names));
+        let target = mapping.find(Field::Url).and_then(|at| cells.get(at)).map_or("", |target| target.trim());
         let places = self.current.iter().flat_map(|(_, places)| places);
         for (place, cell) in places.zip(cells).filter(|(_, cell)| !cell.trim().is_empty()) {
             let Some(place) = place else { continue };
             let seen = &mut self.columns[*place];
             seen.sample(cell.trim());
             if let Some(misfit) = &mut seen.misfit {
-                let target = mapping.find(Field::Url).and_then(|at| cells.get(at));
-                misfit.examine(line, cell.trim(), target.map_or("", |target| target));
+                misfit.examine(line, cell.trim(), target);
             }
-            if let Some(names) = names {
+            // The target without its campaign is no short URL.
+            if let Some(names) = names.filter(|_| seen.field != Field::Ignore || !adds_campaign(target, cell.trim())) {
                 seen.doubt.compare(line, cell.trim(), host);
                 seen.doubt.examine(line, cell.trim(), names, &self.today);
             }

@@ -51,7 +51,10 @@ fn short_urls_do_not_become_targets() {
 fn a_link_that_lacks_a_further_name_differs_from_a_refused_one() {
     let file = format!("url,alias,short_url\n{URL},first,s.test/second\n");
     let row = Reader::open(Cursor::new(file), &options()).unwrap().next().unwrap().unwrap();
-    let taken = |name: &str| row.refused(409, "", Some("alias"), &format!("`{name}` belongs to another link"));
+    let taken = |name: &str| {
+        let problem = json!({ "status": 409, "field": "alias", "detail": format!("`{name}` belongs to another link") });
+        row.outcome(serde_json::from_value(json!({ "status": 409, "problem": problem })).unwrap())
+    };
     let mut summary = Summary::default();
     for (name, code) in [("first", None), ("second", Some(json!("first")))] {
         summary.add(&row, Some(&taken(name)));
@@ -197,4 +200,15 @@ fn a_table_of_redirects_leads_from_the_old_address_to_the_new_one() {
     let file = format!("From,To\nhttps://s.test/a,{URL}\n");
     assert_eq!(read(&file), [json!({ "url": URL, "alias": "a", "restore": {} })]);
     assert_has(stop(file.replace("From,To", "Old,New")), &["--column 'New=url'"]);
+}
+
+#[test]
+fn a_note_beside_the_table_of_a_workbook_is_a_column_without_a_heading() {
+    let cell = |text: &str| format!(r#"<c t="inlineStr"><is><t>{text}</t></is></c>"#);
+    let row = |cells: &[&str]| format!("<row>{}</row>", cells.iter().copied().map(cell).collect::<String>());
+    for header in [&["url", "slug"][..], &["url"]] {
+        let file = workbook(&[("A", &[row(header), row(&[URL]), row(&[URL, "", "", "ask Ida"])].concat())], "");
+        assert_eq!(read(&file), [json!({ "url": URL }), json!({ "url": URL })]);
+        assert_has(report(&file), &["columns not imported: 4"]);
+    }
 }

@@ -56,6 +56,8 @@ pub(super) struct Choices {
     pub(super) update: String,
     /// The default short domain, for rows whose own host isn't a short domain of this site.
     pub(super) domain: String,
+    /// Not empty if the user agrees that rows of unknown hosts change links on `domain`.
+    pub(super) other_hosts: String,
     /// The name of the column with the targets.
     pub(super) target: String,
     /// The names of the columns, percent-encoded, because browsers change line breaks in forms.
@@ -69,6 +71,8 @@ pub(super) struct Choices {
 struct Step {
     file_name: String,
     confirmed: String,
+    /// For each column, the field that was selected when the preview was shown.
+    was: Vec<String>,
 }
 
 impl Upload {
@@ -82,12 +86,14 @@ impl Upload {
         let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
         let (mut upload, fields) = Self::split(multipart).await.map_err(|error| malformed(error.body_text()))??;
         check_token(fields.as_bytes(), session)?;
-        let Step { file_name, confirmed } = parse_fields(fields.as_bytes())?;
+        let Step { file_name, confirmed, was } = parse_fields(fields.as_bytes())?;
         if upload.file_name.is_empty() {
             upload.file_name = file_name;
         }
         upload.file_name = upload.file_name.chars().take(100).collect();
-        Ok(Self { choices: parse_fields(fields.as_bytes())?, confirmed, ..upload })
+        let mut choices: Choices = parse_fields(fields.as_bytes())?;
+        choices.prefer_corrections(&was);
+        Ok(Self { choices, confirmed, ..upload })
     }
 
     /// Separates the input from the other fields, which are returned as a URL-encoded form.
@@ -168,6 +174,24 @@ impl Choices {
         })
     }
 
+    /// If the user has just given a column a field that only one column can have, other columns lose that field.
+    fn prefer_corrections(&mut self, was: &[String]) {
+        let changed = self.becomes.iter().zip(was).filter(|(now, before)| now != before);
+        let mut corrected: Vec<Field> = changed.filter_map(|(now, _)| now.parse().ok()).collect();
+        if corrected.contains(&Field::Url) {
+            self.target.clear();
+        } else if !self.target.trim().is_empty() {
+            corrected.push(Field::Url);
+        }
+        for (now, before) in self.becomes.iter_mut().zip(was) {
+            if now == before
+                && now.parse().is_ok_and(|field: Field| field.has_one_column() && corrected.contains(&field))
+            {
+                now.clear();
+            }
+        }
+    }
+
     /// The columns for which the visitor has chosen a field.
     pub(super) fn columns(&self) -> impl Iterator<Item = (String, Field)> {
         let chosen = self.column.iter().zip(&self.becomes);
@@ -188,6 +212,7 @@ impl Choices {
             site,
             update,
             domain,
+            other_hosts,
             target,
             column,
             becomes,
@@ -202,6 +227,7 @@ impl Choices {
             ("site", site),
             ("update", update),
             ("domain", domain),
+            ("other_hosts", other_hosts),
             ("target", target),
         ];
         let columns = column.iter().zip(becomes).filter(|(_, field)| !field.is_empty());

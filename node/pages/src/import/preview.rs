@@ -4,11 +4,12 @@ use askama::Template;
 use serde_json::Value;
 use stint_api::http::html::format::{day, number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
-use stint_import::{Domains, Field, Outcome, Record, Remedy, Row, Stop, Summary};
+use stint_import::{Domains, EffectKind, Field, LinkCounts, Outcome, Record, Remedy, Row, Stop, Summary};
 use stint_model::domain::timestamp::UnixMs;
 
+use super::differences::Differences;
 use super::form::Upload;
-use super::reading::{ReadFailure, Reading, advice, in_own_words, notes, reason, shown, with_quotation_marks};
+use super::reading::{ReadFailure, Reading, advice, in_own_words, notes, reason, shown};
 
 /// How many links are shown as examples.
 const EXAMPLES: usize = 5;
@@ -39,10 +40,10 @@ struct Found {
     refused: u64,
     /// How many of the refused rows still get a link, but not with all requested names.
     incomplete: u64,
-    updated: u64,
-    returned: u64,
-    /// Line numbers and descriptions: all deleted links that would be restored, then the first [`LISTED`] updates.
-    changes: Vec<(u64, String)>,
+    counts: LinkCounts,
+    differences: Differences,
+    /// Warnings about hosts that aren't short domains. The user must agree to them.
+    guessed_hosts: Vec<String>,
     examples: Vec<Example>,
     columns: Vec<Column>,
     notes: Vec<String>,
@@ -97,6 +98,14 @@ impl PreviewPage {
         Self { layout, upload, domains, doubts, needs_setting, found }
     }
 
+    /// The value of the button that imports. If there is a warning about hosts, it fits only a form that agrees.
+    fn confirmation(&self) -> String {
+        let must_agree = self.found.as_ref().is_some_and(|found| !found.guessed_hosts.is_empty());
+        let mut choices = self.upload.choices.clone();
+        if must_agree { "yes" } else { "" }.clone_into(&mut choices.other_hosts);
+        choices.fingerprint()
+    }
+
     /// The fields that a column can become, with their labels.
     fn fields() -> impl Iterator<Item = (Field, &'static str)> {
         Field::all().map(|field| (field, label(field)))
@@ -106,15 +115,14 @@ impl PreviewPage {
 impl Found {
     fn new(reading: &Reading, upload: &Upload) -> Self {
         let Reading { options: _, layout, rows, outcomes, suggested, doubts: _ } = reading;
-        let (mut summary, mut refusals) = (Summary::unabridged(), Vec::new());
+        let (mut summary, mut refusals) = (Summary::default(), Vec::new());
         for (row, outcome) in rows.iter().zip(outcomes) {
             summary.add(row, outcome.as_ref());
-            if let Some(Outcome::Refused(refusal)) = outcome.as_ref().filter(|_| refusals.len() < LISTED) {
+            if let Some(Outcome { result: Err(refusal), .. }) = outcome.as_ref().filter(|_| refusals.len() < LISTED) {
                 refusals.push((row.line, reason(refusal)));
             }
         }
         let accepted = reading.requests().into_iter().map(|(at, _)| &rows[at]);
-        let changes = summary.first_returns.iter().chain(summary.first_changes.iter().take(LISTED));
         let chosen: Vec<_> = upload.choices.columns().map(|(name, _)| name).collect();
         let columns = layout.columns.iter().take(LISTED).map(|column| Column {
             name: if column.name.len() <= LONGEST_NAME { column.name.clone() } else { String::new() },
@@ -136,10 +144,16 @@ impl Found {
             notes,
             refusals,
             incomplete: summary.incomplete,
-            updated: summary.updated,
-            returned: summary.returned,
-            changes: changes.map(|(line, text)| (*line, shown(&with_quotation_marks(without_scheme(text))))).collect(),
+            counts: summary.links,
+            differences: Differences::of(rows, outcomes),
+            guessed_hosts: summary.guessed_hosts(),
         }
+    }
+
+    /// How many links an update would create or change.
+    fn affected(&self) -> u64 {
+        let named = self.differences.links.iter().filter(|link| link.kind == EffectKind::Named).count();
+        self.counts.new + self.counts.changed + self.counts.returned + named as u64
     }
 
     /// The names of the columns that aren't imported.

@@ -5,8 +5,8 @@ use std::io::Cursor;
 use axum::body::Bytes;
 use stint_api::http::html::format::sentence;
 use stint_import::{
-    Domains, Field, Forecast, Hint, Layout, Message, Options, Outcome, Preview, ReadError, Reader, Record, Refusal,
-    Remedy, Row, Stop, Summary, preview,
+    Answer, Domains, Field, Forecast, Hint, Layout, Message, Options, Outcome, Preview, ReadError, Reader, Record,
+    Refusal, Remedy, Row, Stop, Summary, preview,
 };
 use stint_model::domain::timestamp::UnixMs;
 
@@ -57,9 +57,19 @@ impl Reading {
             Err(failure) => return Err(failure),
         }
         let Preview { options, layout, doubts, suggested, .. } = preview(|| Ok(open()), &options)?;
-        let (rows, mut forecast) = (rows(input, &options)?, Forecast::new(&options));
-        let outcomes = rows.iter().map(|row| forecast.of(row, layout.unit)).collect();
-        Ok(Self { options, layout, rows, outcomes, doubts, suggested })
+        let (mut rows, forecast) = (rows(input, &options)?, Forecast::new(&options));
+        for row in &mut rows {
+            forecast.check(row);
+        }
+        let mut reading = Self { options, layout, rows, outcomes: Vec::new(), doubts, suggested };
+        reading.predict(Vec::new());
+        Ok(reading)
+    }
+
+    /// Sets the outcomes, with the server's answers to a dry run of all requests if there are any.
+    pub(super) fn predict(&mut self, answers: Vec<Answer>) {
+        let (mut forecast, mut answers) = (Forecast::new(&self.options), answers.into_iter());
+        self.outcomes = self.rows.iter().map(|row| forecast.of(row, self.layout.unit, &mut answers)).collect();
     }
 
     /// The create requests of the rows that can get a link, each with the index of its row.
@@ -155,6 +165,7 @@ const fn as_settings(hint: Hint) -> &'static str {
              line is one URL"
         }
         Hint::ChooseSite => ", or fill in the setting “Site”",
+        Hint::ChooseNames => ", let it become “Name” in the preview",
         Hint::Update => "; if the link is your team’s, import again with “Update links that exist”",
         Hint::ChooseSheet => "; choose one with the setting “Sheet”",
         Hint::ChooseEncoding | Hint::OtherEncoding => "",
@@ -174,11 +185,11 @@ mod tests {
     use super::*;
 
     fn refusals(input: &'static str) -> Result<Vec<String>, ReadError> {
-        let (mut forecast, mut reasons) = (Forecast::new(&Options::default()), Vec::new());
+        let (forecast, mut reasons) = (Forecast::new(&Options::default()), Vec::new());
         for row in Reader::open(Cursor::new(input), &Options::default())? {
-            if let Some(Outcome::Refused(refusal)) = forecast.of(&row?, "line") {
-                reasons.push(reason(&refusal));
-            }
+            let mut row = row?;
+            forecast.check(&mut row);
+            reasons.extend(row.link.as_ref().err().map(reason));
         }
         Ok(reasons)
     }

@@ -153,9 +153,8 @@ fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
 /// The other names that lead to the link.
 fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
     let former: Vec<_> = link.iter().flat_map(|link| &link.naming.former_codes).map(ToString::to_string).collect();
-    // On a further short domain, an import keeps the link's generated code only if `drawn_code` has it.
-    let drawn =
-        link.filter(|link| link.alias.is_some() || link.domain().is_some()).map(|link| api.code_of(link.key, None));
+    // The code can repeat the link's name. It shows an update which link a row is from, even if the name was edited.
+    let drawn = link.map(|link| api.code_of(link.key, None));
     [("former_codes", former.join(", ")), ("drawn_code", shown(drawn))]
 }
 

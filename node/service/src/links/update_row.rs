@@ -3,126 +3,64 @@
 //! **Invariant: a row changes only links of the sender's team, and never enables a link or removes its password.** A
 //! deleted link returns only if any member of the team could restore or reclaim it, even if an admin sends the row.
 
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use stint_model::domain::access::Scope;
 use stint_model::domain::alias::Alias;
-use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::history::FieldChange;
+use stint_model::domain::link::{Link, LinkContent, max_former_codes};
 use stint_model::domain::permit::{Permit, WriteLinks};
-use stint_model::domain::social::SocialChange;
-use stint_model::domain::spreadsheet::safe_url;
-use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{Edit, Expected, LinkChange, Rename};
 
+use super::field_set::FieldSet;
 use super::{ChangeRequest, LinkError, ManageLinks, is_audited, is_own};
 use crate::create::{Author, CreateError, CreateRequest};
 
+/// The fields that keep some visitors from a link's target.
+const PROTECTION: [&str; 6] = ["valid_from", "expires_at", "max_visits", "password", "disabled", "rules"];
+
 /// How a row of a bulk request is applied. By default, it only creates a link.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct RowMode {
     /// The fields that an existing link takes from the row.
     pub update: Option<FieldSet>,
+    /// A field that has this value now keeps it.
+    pub keep_if: BTreeMap<String, Value>,
     /// The row says that its link has a password, but doesn't contain it. So the row may only update a link that has a
     /// password.
     pub needs_password: bool,
+    /// The row describes only a part of a link, so it may only update a live one.
+    pub needs_link: bool,
     pub is_dry_run: bool,
 }
 
-/// A bit set of [`FieldSet::NAMES`]. It is small, because a bulk request keeps a set for each row.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FieldSet(u32);
-
 /// What a row has done to an existing link.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Update {
     pub changed: FieldSet,
     pub was_deleted: bool,
+    /// The protection and names that the link keeps, although the row lacks them. Empty unless the sender may read.
+    pub kept: FieldSet,
+    /// `None` if nothing has changed, or the sender may not read links.
+    pub details: Option<Box<UpdateDetails>>,
 }
 
-impl FieldSet {
-    pub const NAMES: [&str; 18] = [
-        "url",
-        "title",
-        "notes",
-        "tags",
-        "valid_from",
-        "expires_at",
-        "max_visits",
-        "password",
-        "disabled",
-        "forward_query",
-        "forward_path",
-        "rules",
-        "other_names",
-        "redirect_status",
-        "social",
-        "social.title",
-        "social.description",
-        "social.image",
-    ];
-
-    pub fn names(self) -> impl Iterator<Item = &'static str> {
-        Self::NAMES.into_iter().enumerate().filter(move |(at, _)| self.0 >> at & 1 == 1).map(|(_, name)| name)
-    }
-
-    /// A set with `social` also has `social.title`.
-    fn has(self, name: &str) -> bool {
-        self.names().any(|own| own == name || name.split_once('.').is_some_and(|(parent, _)| own == parent))
-    }
-
-    /// The new value of a field, if the field is in this set and the value differs.
-    fn pick<T: PartialEq + Clone>(self, name: &str, old: &T, new: &T) -> Option<T> {
-        (self.has(name) && old != new).then(|| new.clone())
-    }
-
-    fn difference(self, old: &LinkContent, new: &LinkContent) -> LinkChange {
-        let (old_options, new_options) = (&old.options, &new.options);
-        let [old_limit, new_limit] = [old, new].map(|content| content.limit.map(|limit| limit.max));
-        LinkChange {
-            url: self.pick("url", &old.url, &new.url).filter(|url| !is_escaped_copy(url, &old.url)),
-            title: self.pick("title", &old.title, &new.title),
-            notes: self.pick("notes", &old.notes, &new.notes),
-            tags: self.pick("tags", &old.tags, &new.tags),
-            valid_from: self.pick("valid_from", &old_options.valid_from, &new_options.valid_from),
-            expires_at: self.pick("expires_at", &old.expires_at, &new.expires_at),
-            max_visits: self.pick("max_visits", &old_limit, &new_limit),
-            password_hash: self
-                .pick("password", &old_options.password_hash, &new_options.password_hash)
-                .filter(Option::is_some),
-            disabled: self.pick("disabled", &old.disabled, &new.disabled).filter(|_| old.disabled.is_none()),
-            forward_query: self.pick("forward_query", &old_options.forward_query, &new_options.forward_query),
-            forward_path: self.pick("forward_path", &old_options.forward_path, &new_options.forward_path),
-            rules: self.pick("rules", &old_options.rules, &new_options.rules),
-            redirect_status: self.pick("redirect_status", &old_options.redirect_status, &new_options.redirect_status),
-            social: SocialChange {
-                title: self.pick("social.title", &old_options.social.title, &new_options.social.title),
-                description: self.pick(
-                    "social.description",
-                    &old_options.social.description,
-                    &new_options.social.description,
-                ),
-                image: self.pick("social.image", &old_options.social.image, &new_options.social.image).filter(
-                    |image| {
-                        !image
-                            .as_ref()
-                            .zip(old_options.social.image.as_ref())
-                            .is_some_and(|(new, old)| is_escaped_copy(new.url(), old.url()))
-                    },
-                ),
-            },
-            by_admin: false,
-        }
-    }
+/// The values that a row has replaced, and where they came from.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UpdateDetails {
+    pub changes: Vec<FieldChange>,
+    /// When the link was last changed before this row, or else created.
+    pub last_changed_at: Option<UnixMs>,
+    pub last_changed_by: Option<String>,
 }
 
-/// "Save as CSV" writes `;=` as `%3B=`, so that no spreadsheet sees a formula. Importing that isn't an edit.
-fn is_escaped_copy(new: &TargetUrl, old: &TargetUrl) -> bool {
-    safe_url(old.as_str()) == new.as_str()
-}
-
-/// Unknown names are left out.
-impl<'a> FromIterator<&'a str> for FieldSet {
-    fn from_iter<I: IntoIterator<Item = &'a str>>(names: I) -> Self {
-        let places = names.into_iter().filter_map(|name| Self::NAMES.iter().position(|known| *known == name));
-        Self(places.fold(0, |bits, at| bits | 1 << at))
-    }
+pub(crate) struct UpdatedRow {
+    pub(crate) link: Link,
+    pub(crate) update: Update,
+    /// Why the link didn't get the row's new names. Its other fields have changed all the same.
+    pub(crate) names_error: Option<LinkError>,
 }
 
 /// A row together with its link.
@@ -131,8 +69,36 @@ struct Match<'a> {
     name: &'a Alias,
     row: &'a CreateRequest,
     wanted: LinkContent,
-    mode: RowMode,
+    mode: &'a RowMode,
     by: &'a Permit<WriteLinks>,
+}
+
+impl Match<'_> {
+    fn change_of(&self, old: &LinkContent) -> LinkChange {
+        let mut fields = self.mode.update.unwrap_or_default();
+        if !self.mode.keep_if.is_empty() {
+            for FieldChange { field, old, .. } in FieldChange::between(old, &self.wanted) {
+                if self.mode.keep_if.get(&field) == Some(&old) {
+                    fields = fields.without(&field);
+                }
+            }
+        }
+        fields.difference(old, &self.wanted)
+    }
+
+    /// The protection and names that the link still has with the content `new`, and that the row doesn't give it.
+    fn kept(&self, new: &LinkContent) -> FieldSet {
+        let differences = FieldChange::between(new, &self.wanted);
+        let is_kept = |field: &&str| PROTECTION.contains(field) && !(*field == "password" && self.mode.needs_password);
+        let listed = all_names(self.row);
+        let keeps_names = self.link.naming.former_codes.iter().any(|name| !listed.contains(&name));
+        differences
+            .iter()
+            .map(|it| it.field.as_str())
+            .filter(is_kept)
+            .chain(keeps_names.then_some("other_names"))
+            .collect()
+    }
 }
 
 impl ManageLinks {
@@ -140,44 +106,109 @@ impl ManageLinks {
     pub(crate) async fn update_row(
         &self,
         row: &CreateRequest,
-        mode: RowMode,
+        mode: &RowMode,
         by: &Permit<WriteLinks>,
-    ) -> Result<Option<(Link, Update)>, LinkError> {
+    ) -> Result<Option<UpdatedRow>, LinkError> {
         let Some(name) = &row.alias else { return Ok(None) };
-        let found = self.resolve.find_latest_on(row.domain, name.as_str()).await?;
-        let Some(link) = found.filter(|link| link.domain() == row.domain) else { return Ok(None) };
+        let found = self.find_for(row, name).await?;
+        // A row that only adds names overwrites nothing.
+        let writes = row.content.is_some() && mode.update != Some(FieldSet::from_iter(["other_names"]));
+        if writes && (found.is_some() || !mode.needs_link) {
+            self.check_is_of_one_link(row, name, found.as_ref().filter(|link| is_own(link, by)), by).await?;
+        }
+        let Some(link) = found else { return Ok(None) };
+        let taken = || CreateError::AliasTaken(name.clone()).into();
         if !is_own(&link, by) {
             // A dry run has no rate limit, so it must not tell everybody which names exist.
-            return if by.is_operator() { Err(CreateError::AliasTaken(name.clone()).into()) } else { Ok(None) };
+            return if by.is_operator() { Err(taken()) } else { Ok(None) };
         }
-        let was_deleted = link.content.is_none();
-        let Some(wanted) = &row.content else {
-            return if was_deleted {
-                Ok(Some((link, Update::default())))
-            } else {
-                Err(CreateError::AliasTaken(name.clone()).into())
-            };
-        };
-        if was_deleted && link.naming.reclaim_until <= Some(self.agreed_time()) {
-            return Err(CreateError::AliasTaken(name.clone()).into());
-        }
-        let old = match &link.content {
-            Some(content) => Some(content.clone()),
-            None => self.records_of(&link).await?.binned.map(|binned| binned.content),
+        let (old, wanted) = match (&link.content, &row.content) {
+            (Some(old), Some(wanted)) => (Some(old.clone()), wanted),
+            (Some(_), None) => return Err(taken()),
+            (None, None) => return Ok(Some(UpdatedRow { link, update: Update::default(), names_error: None })),
+            (None, Some(_)) if mode.needs_link => return Ok(None),
+            (None, Some(_)) if link.naming.reclaim_until <= Some(self.agreed_time()) => return Err(taken()),
+            (None, Some(wanted)) => (self.records_of(&link).await?.binned.map(|binned| binned.content), wanted),
         };
         let old_hash = old.as_ref().and_then(|old| old.options.password_hash.as_ref());
         if mode.needs_password && old_hash.is_none() {
             return Err(LinkError::NoPassword);
         }
         let wanted = self.with_password(wanted.clone(), row, old_hash).await?;
-        let matched = Match { link: &link, name, row, wanted, mode, by };
-        let changed = match old {
-            Some(old) => self.change_content(&matched, old).await?,
-            None => self.reclaim(&matched).await?,
+        self.apply(&Match { link: &link, name, row, wanted, mode, by }, old.as_ref()).await.map(Some)
+    }
+
+    /// The link that has this name on the row's domain.
+    async fn find_for(&self, row: &CreateRequest, name: &Alias) -> Result<Option<Link>, LinkError> {
+        Ok(self.resolve.find_latest_on(row.domain, name.as_str()).await?.filter(|link| link.domain() == row.domain))
+    }
+
+    /// Refuses a row that describes one of the team's links under the wrong name, as when somebody has edited the short
+    /// URL in a saved table. The row would copy that link, or overwrite the link `found` with it.
+    async fn check_is_of_one_link(
+        &self,
+        row: &CreateRequest,
+        name: &Alias,
+        found: Option<&Link>,
+        by: &Permit<WriteLinks>,
+    ) -> Result<(), LinkError> {
+        // For a link that exists, a taken name is only left out, unless it is the generated code of another link.
+        let suspects = match found {
+            Some(link) => Vec::from_iter(drawn_code(row).filter(|code| self.lacks(link, code))),
+            None => all_names(row),
         };
-        let gets_names = self.add_names(&matched).await?;
-        let changed = changed.names().chain(gets_names.then_some("other_names")).collect();
-        Ok(Some((link, Update { changed, was_deleted })))
+        for suspect in suspects.into_iter().filter(|suspect| *suspect != name) {
+            if let Some(other) = self.find_for(row, suspect).await?
+                && is_own(&other, by)
+                && other.content.is_some()
+                && (found.is_none() || self.code(other.key) == *suspect)
+            {
+                return Err(LinkError::RowOfOtherLink { name: name.clone(), other: suspect.clone() });
+            }
+        }
+        Ok(())
+    }
+
+    /// `old` is `None` for an erased link.
+    async fn apply(&self, matched: &Match<'_>, old: Option<&LinkContent>) -> Result<UpdatedRow, LinkError> {
+        let Match { link, row, wanted, mode, by, .. } = matched;
+        let change = match old {
+            Some(old) => matched.change_of(old),
+            None => FieldSet::from_iter(FieldSet::NAMES).difference(LinkContent::blank(), wanted),
+        };
+        let takes_names = mode.update.unwrap_or_default().has("other_names");
+        let names: Vec<Alias> =
+            all_names(row).into_iter().filter(|name| takes_names && self.lacks(link, name)).cloned().collect();
+        let (mut changed, was_deleted) = (change.fields().collect::<Vec<_>>(), link.content.is_none());
+        let may_read = by.caller.scopes.allow(Scope::LinksRead);
+        let has_effect = was_deleted || !changed.is_empty() || !names.is_empty();
+        let mut details = if may_read && has_effect { Some(Box::new(self.last_change(link).await?)) } else { None };
+        let new = match old {
+            Some(old) => self.change_content(matched, change, old.clone()).await?,
+            None => self.reclaim(matched).await?,
+        };
+        let names_error = self.add_names(matched, &names).await.err();
+        let added = if names_error.is_none() { &names[..] } else { &[] };
+        changed.extend(added.first().map(|_| "other_names"));
+        if let Some(details) = &mut details {
+            let former = &link.naming.former_codes[..];
+            details.changes = FieldChange::between(old.unwrap_or(LinkContent::blank()), &new);
+            details.changes.extend(FieldChange::new("other_names", json!(former), json!([former, added].concat())));
+        }
+        let kept = if may_read { matched.kept(&new) } else { FieldSet::default() };
+        let update = Update { changed: changed.into_iter().collect(), was_deleted, kept, details };
+        Ok(UpdatedRow { link: (*link).clone(), update, names_error })
+    }
+
+    async fn last_change(&self, link: &Link) -> Result<UpdateDetails, LinkError> {
+        let mut last = None;
+        if link.version > 1 {
+            let mut history = self.records_of(link).await?.history;
+            history.catch_up(link.version);
+            last = history.entries.pop();
+        }
+        let (last_changed_at, by) = last.map_or((Some(link.created_at), None), |entry| (entry.at, entry.by));
+        Ok(UpdateDetails { changes: Vec::new(), last_changed_at, last_changed_by: by.map(|actor| actor.name) })
     }
 
     /// The content with a hash of the row's password. That is the old hash if the password is the same.
@@ -196,33 +227,47 @@ impl ManageLinks {
         Ok(content)
     }
 
-    /// Changes a live link, or takes one out of the bin and changes it.
-    async fn change_content(&self, matched: &Match<'_>, old: LinkContent) -> Result<FieldSet, LinkError> {
-        let Match { link, name, row, wanted, mode, by } = matched;
-        let change = mode.update.unwrap_or_default().difference(&old, wanted);
-        let (changed, is_in_bin): (FieldSet, _) = (change.fields().collect(), link.content.is_none());
+    /// Changes a live link, or takes one out of the bin and changes it. Returns its new content.
+    async fn change_content(
+        &self,
+        matched: &Match<'_>,
+        change: LinkChange,
+        old: LinkContent,
+    ) -> Result<LinkContent, LinkError> {
+        let Match { link, mode, by, .. } = matched;
+        let is_in_bin = link.content.is_none();
         if is_in_bin || change.url.is_some() {
-            self.create.check_names_are_listed(link, name, row)?;
+            self.check_shown_name(matched)?;
         }
         let new = self.check_change(&change, old)?;
         if is_in_bin {
-            self.check_restorable(link, new).await?;
+            self.check_restorable(link, new.clone()).await?;
             self.bring_back(matched, Edit::Restore { by_admin: false }).await?;
         }
-        if !mode.is_dry_run && changed != FieldSet::default() {
+        if !mode.is_dry_run && change.fields().count() > 0 {
             self.change(self.code(link.key).as_str(), request(change, Vec::new()), by).await?;
         }
-        Ok(changed)
+        Ok(new)
     }
 
     /// Gives an erased link the row's content.
-    async fn reclaim(&self, matched: &Match<'_>) -> Result<FieldSet, LinkError> {
+    async fn reclaim(&self, matched: &Match<'_>) -> Result<LinkContent, LinkError> {
         let Match { link, name, row, wanted, by, .. } = matched;
-        self.create.check_names_are_listed(link, name, row)?;
+        self.check_shown_name(matched)?;
         self.create.dry_run(Author::writing(by), row).await?;
         let rename = Rename { to: (*name).clone(), code: self.code(link.key) };
         self.bring_back(matched, Edit::Reclaim { content: wanted.clone(), rename, now: self.agreed_time() }).await?;
-        Ok(FieldSet::from_iter(FieldSet::NAMES).difference(LinkContent::blank(), wanted).fields().collect())
+        Ok(wanted.clone())
+    }
+
+    /// Refuses a row that lacks the link's shown name. `go/sale` counts for `sale`, because an import of short URLs in
+    /// one folder gives each link both names.
+    fn check_shown_name(&self, Match { link, name, row, .. }: &Match<'_>) -> Result<(), CreateError> {
+        let shown = link.alias.clone().unwrap_or_else(|| self.code(link.key));
+        if name.as_str().rsplit('/').next() == Some(shown.as_str()) {
+            return Ok(());
+        }
+        self.create.check_names_are_listed(link, name, row)
     }
 
     async fn bring_back(&self, Match { link, name, mode, by, .. }: &Match<'_>, edit: Edit) -> Result<(), LinkError> {
@@ -238,35 +283,42 @@ impl ManageLinks {
         Ok(())
     }
 
-    /// Adds the row's names that the link lacks, and returns whether there were any. This is a separate edit, so that a
-    /// taken name doesn't keep the target from being corrected.
-    async fn add_names(&self, Match { link, row, mode, by, .. }: &Match<'_>) -> Result<bool, LinkError> {
+    fn lacks(&self, link: &Link, name: &Alias) -> bool {
         let code = self.code(link.key);
-        let is_new =
-            |name: &&Alias| **name != code && !Rename { to: (*name).clone(), code: code.clone() }.is_listed(link);
-        let drawn = row
-            .restored
-            .as_ref()
-            .filter(|restored| restored.former_codes.is_some())
-            .and_then(|restored| restored.drawn_code.as_ref());
-        let names: Vec<Alias> = row.names().into_iter().chain(drawn).filter(is_new).cloned().collect();
-        if names.is_empty() || !mode.update.unwrap_or_default().has("other_names") {
-            return Ok(false);
+        *name != code && !Rename { to: name.clone(), code }.is_listed(link)
+    }
+
+    /// Adds all of these names, or none. This is a separate edit, so that a taken name doesn't keep the target from
+    /// being corrected.
+    async fn add_names(&self, Match { link, row, mode, by, .. }: &Match<'_>, names: &[Alias]) -> Result<(), LinkError> {
+        if names.is_empty() {
+            return Ok(());
         }
         if !mode.is_dry_run {
-            self.change(code.as_str(), request(LinkChange::default(), names), by).await?;
-            return Ok(true);
+            let adding = request(LinkChange::default(), names.to_vec());
+            return self.change(self.code(link.key).as_str(), adding, by).await.map(drop);
+        }
+        let refused = |cause| Err(CreateError::OtherName(Box::new(cause)).into());
+        if link.naming.former_codes.len() + names.len() > max_former_codes(false) {
+            return refused(CreateError::TooManyNames(max_former_codes(false)));
         }
         for name in names {
-            let found = self.resolve.find_latest_on(row.domain, name.as_str()).await?;
-            if found.is_some_and(|other| {
-                other.key != link.key && other.domain() == row.domain && (by.is_operator() || is_own(&other, by))
-            }) {
-                return Err(CreateError::AliasTaken(name).into());
+            let found = self.find_for(row, name).await?;
+            if found.is_some_and(|other| other.key != link.key && (by.is_operator() || is_own(&other, by))) {
+                return refused(CreateError::AliasTaken(name.clone()));
             }
         }
-        Ok(true)
+        Ok(())
     }
+}
+
+/// The generated code that the row's link must keep.
+fn drawn_code(row: &CreateRequest) -> Option<&Alias> {
+    row.restored.as_ref().filter(|restored| restored.former_codes.is_some())?.drawn_code.as_ref()
+}
+
+fn all_names(row: &CreateRequest) -> Vec<&Alias> {
+    row.names().into_iter().chain(drawn_code(row)).collect()
 }
 
 const fn request(change: LinkChange, other_names: Vec<Alias>) -> ChangeRequest {

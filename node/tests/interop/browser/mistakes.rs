@@ -15,7 +15,7 @@ pub(super) async fn signed_in(node: &TestNode) -> Chromium {
     browser
 }
 
-async fn paste(browser: &Chromium, list: &str) {
+pub(super) async fn paste(browser: &Chromium, list: &str) {
     browser.open("/ui/import").await;
     browser.run("document.querySelector('#list').value = arguments[0]", &[json!(list)]).await;
 }
@@ -79,8 +79,8 @@ async fn an_import_to_the_wrong_domain_and_one_with_a_wrong_target_are_redone() 
     browser.press("Show preview").await;
     browser.sees("1 deleted link will work again").await;
     assert_eq!(visit(&admin, GO, "fair").await, "410");
-    browser.press("Import 1 link").await;
-    browser.sees("Imported 1 link").await;
+    browser.press("Apply the changes").await;
+    browser.sees("What has changed").await;
     assert_eq!(visit(&admin, GO, "fair").await, "right");
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, stream};
-use stint_import::Record;
+use stint_import::{Answer, Change, Record, Rejection};
 use stint_model::ports::trace::TraceContext;
-use stint_service::bulk::{self, Bulk, Draft, Row};
+use stint_service::bulk::{self, Bulk, Draft, Row, RowLink};
 use stint_service::create::{Author, CreateRequest};
 use stint_service::creator::Creator;
 use stint_service::limits::Allowance;
-use stint_service::links::{RowMode, Update};
+use stint_service::links::{FieldSet, RowMode, Update, UpdateDetails};
 use stint_tasks::shares::{Party, Share};
 use stint_telemetry::failing::{Purpose, Work};
 
@@ -28,6 +28,8 @@ use crate::http::wire::links::mode::ModeRequest;
 /// that one owner's limit covers all rows that are created concurrently, and high enough that the rows of all senders
 /// fit into the queue for new links.
 const LEAST_WEIGHT: usize = 8 << 10;
+/// The memory for the old and new values of one request's updates. Further rows only name their changed fields.
+const MAX_DETAILS: usize = 8 << 20;
 
 pub(crate) type Outcome = bulk::Outcome<Arc<Problem>>;
 
@@ -37,22 +39,12 @@ pub(crate) struct LinkDraft {
     mode: RowMode,
 }
 
-/// The link of an imported row. In a dry run, a new link has no code or short URL.
-#[derive(Default)]
-pub struct Made {
-    /// The link's alias, or its code if it has none.
-    pub code: String,
-    pub short_url: String,
-    /// Whether the link is new. For a retried row, whether the first attempt created the link.
-    pub created: bool,
-    pub update: Update,
-}
-
 impl LinkDraft {
     fn new(api: &Arc<Api>, parsed: Result<CreateLinkRequest, Problem>) -> Self {
         let mut mode = RowMode::default();
         let request = parsed.and_then(|mut request| {
             mode = request.mode.take().map(ModeRequest::validate).transpose()?.unwrap_or_default();
+            request.keeps_target = mode.needs_link && mode.update.is_some_and(|fields| !fields.has("url"));
             Ok(request)
         });
         Self { api: Arc::clone(api), request: Box::new(request), mode }
@@ -72,8 +64,8 @@ impl Draft for LinkDraft {
         (*self.request).as_ref().map(CreateLinkRequest::names).unwrap_or_default()
     }
 
-    fn mode(&self) -> RowMode {
-        self.mode
+    fn mode(&self) -> &RowMode {
+        &self.mode
     }
 
     async fn validate(self, author: Author, idempotency_key: Option<String>) -> Result<CreateRequest, Problem> {
@@ -96,20 +88,30 @@ pub(crate) async fn create_all(
     let limits = api.clients.limits.clone();
     let bulk = Bulk::new(api.links.clone(), api.callers.clone(), limits, creator, idempotency_key);
     let (mut refusals, mut has_logged) = (Refusals::default(), false);
+    let mut failed = |problem: Problem| {
+        count(&api.link_metrics, Err(&problem));
+        // Log only the first server error, because the other rows usually fail for the same reason.
+        if problem.kind().status().is_server_error() && !std::mem::replace(&mut has_logged, true) {
+            let work = Work { purpose: Purpose::NewLinks, method: "POST", name: BULK };
+            api.failures.note(work, &problem, request_id, TraceContext::current().as_ref());
+        }
+        refusals.keep(problem)
+    };
+    let mut details_bytes = 0;
+    let mut within_budget = |mut link: RowLink| {
+        details_bytes += link.update.details.as_deref().map_or(0, weight);
+        link.update.details.take_if(|_| details_bytes > MAX_DETAILS);
+        link
+    };
     let keep = |outcome| match outcome {
-        bulk::Outcome::Done { key, alias, domain, created, update } => {
-            count(&api.link_metrics, Ok(created));
-            Outcome::Done { key, alias, domain, created, update }
+        bulk::Outcome::Done(link) => {
+            count(&api.link_metrics, Ok(link.created));
+            Outcome::Done(within_budget(link))
         }
-        bulk::Outcome::Failed(problem) => {
-            count(&api.link_metrics, Err(&problem));
-            // Log only the first server error, because the other rows usually fail for the same reason.
-            if problem.kind().status().is_server_error() && !std::mem::replace(&mut has_logged, true) {
-                let work = Work { purpose: Purpose::NewLinks, method: "POST", name: BULK };
-                api.failures.note(work, &problem, request_id, TraceContext::current().as_ref());
-            }
-            Outcome::Failed(refusals.keep(problem))
+        bulk::Outcome::LacksNames(link, problem) => {
+            Outcome::LacksNames(Box::new(within_budget(*link)), failed(problem))
         }
+        bulk::Outcome::Failed(problem) => Outcome::Failed(failed(problem)),
         bulk::Outcome::Accepted => Outcome::Accepted,
         bulk::Outcome::Limited => {
             api.link_metrics.refused.increment(1);
@@ -120,6 +122,12 @@ pub(crate) async fn create_all(
     (outcomes, bulk.last_allowance())
 }
 
+/// Roughly how many bytes the details take.
+fn weight(details: &UpdateDetails) -> usize {
+    const PART: usize = 192;
+    PART + details.changes.iter().map(|it| PART + it.old.to_string().len() + it.new.to_string().len()).sum::<usize>()
+}
+
 /// Creates the links of numbered rows from a file, whose memory is already charged. The results keep their order.
 pub async fn create_rows(
     api: &Arc<Api>,
@@ -127,7 +135,7 @@ pub async fn create_rows(
     idempotency_key: String,
     request_id: &RequestId,
     rows: &[(usize, &Record)],
-) -> Vec<Result<Made, Arc<Problem>>> {
+) -> Vec<Answer> {
     let party = account::party();
     let rows = stream::iter(rows)
         .then(|&(number, link)| async move {
@@ -138,17 +146,48 @@ pub async fn create_rows(
         .boxed();
     let (outcomes, allowance) = create_all(api, creator, Some(idempotency_key), request_id, rows).await;
     let result = |outcome| match outcome {
-        Outcome::Done { key, alias, domain, created, update } => {
-            let code = api.code_of(key, alias.as_ref());
-            Ok(Made { short_url: api.short_url(domain, &code), code, created, update })
-        }
-        Outcome::Accepted => Ok(Made { created: true, ..Made::default() }),
-        Outcome::Failed(problem) => Err(problem),
+        Outcome::Done(link) => answer_with(api, link),
+        Outcome::LacksNames(link, problem) => refused(answer_with(api, *link), &problem),
+        Outcome::Accepted => Answer { status: 201, ..Answer::default() },
+        Outcome::Failed(problem) => refused(Answer::default(), &problem),
         Outcome::Limited => {
             let excess = allowance.expect("rows are only refused if a limit was reached").excess();
             api.clients.count(&excess);
-            Err(Arc::new(excess.into()))
+            refused(Answer::default(), &excess.into())
         }
     };
     outcomes.into_iter().map(result).collect()
+}
+
+/// The result of a row that has a link.
+pub(crate) fn answer_with(api: &Api, RowLink { key, alias, domain, created, update }: RowLink) -> Answer {
+    let Update { changed, was_deleted, kept, details } = update;
+    let UpdateDetails { changes: values, last_changed_at, last_changed_by } = details.map(|it| *it).unwrap_or_default();
+    let names = |fields: FieldSet| fields.names().map(str::to_owned).collect();
+    let code = api.code_of(key, alias.as_ref());
+    Answer {
+        status: if created { 201 } else { 200 },
+        short_url: api.short_url(domain, &code),
+        code,
+        change: Change {
+            changed: names(changed),
+            was_deleted,
+            differences: values,
+            kept: names(kept),
+            last_changed_at: last_changed_at.map(|moment| moment.to_string()),
+            last_changed_by,
+        },
+        problem: None,
+    }
+}
+
+fn refused(answer: Answer, problem: &Problem) -> Answer {
+    let rejection = Rejection {
+        status: problem.kind().status().as_u16(),
+        kind: format!("/docs/problems/{}", problem.kind().slug()),
+        field: problem.invalid_field().map(Into::into),
+        detail: problem.detail().to_owned(),
+        ..Rejection::default()
+    };
+    Answer { status: rejection.status, problem: Some(rejection), ..answer }
 }

@@ -15,6 +15,7 @@ use stint_model::domain::link::{LinkContent, VisitLimit, max_former_codes};
 use stint_model::domain::redirect::RedirectOptions;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::social::SocialPreview;
+use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::link_store::Idempotency;
 use stint_service::create::{Author, CreateRequest};
 use stint_service::links::LinkError;
@@ -119,6 +120,9 @@ pub struct CreateLinkRequest {
     pub(crate) mode: Option<ModeRequest>,
     #[serde(skip)]
     is_by_person: bool,
+    /// Whether the row can only update a link, which keeps its target. Then `url` isn't read.
+    #[serde(skip)]
+    pub(crate) keeps_target: bool,
 }
 
 /// Why a link is disabled.
@@ -233,7 +237,7 @@ impl CreateLinkRequest {
             return Err(LinkError::Blocked.into());
         }
         let options = self.take_options()?;
-        let url = if is_deleted { None } else { Some(self.url.parse()?) };
+        let url = (!is_deleted).then(|| self.target()).transpose()?;
         let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
         let alias_length = parse_number("alias_length", self.alias_length)?;
         if alias.is_some() && alias_length.is_some() {
@@ -281,6 +285,10 @@ impl CreateLinkRequest {
         })
     }
 
+    fn target(&self) -> Result<TargetUrl, Problem> {
+        Ok(if self.keeps_target { LinkContent::blank().url.clone() } else { self.url.parse()? })
+    }
+
     fn take_options(&mut self) -> Result<RedirectOptions, Problem> {
         let validate_rules = if self.restore.is_some() { rules::validate_restored } else { rules::validate };
         Ok(RedirectOptions {
@@ -322,6 +330,7 @@ impl CreateLinkRequest {
             restore,
             mode: _,
             is_by_person: _,
+            keeps_target: _,
         } = self;
         let Some(restore) = restore else { return Ok(()) };
         let refused = |field: &str, detail: &str| Err(Problem::field(ProblemKind::InvalidField, field, detail));
@@ -350,10 +359,8 @@ impl CreateLinkRequest {
             return refused("restore.password_hash", "use a hash from an export of Stint, or set `password` instead");
         }
         if restore.former_codes.is_some() && alias.is_none() {
-            return refused(
-                "restore.former_codes",
-                "`former_codes` are only possible with an `alias`; set that as well",
-            );
+            let detail = "`former_codes` are only possible with an `alias`; set that as well";
+            return refused("restore.former_codes", detail);
         }
         if restore.drawn_code.is_some() && alias.is_none() {
             return refused("restore.drawn_code", "a `drawn_code` is only possible with an `alias`; set that as well");

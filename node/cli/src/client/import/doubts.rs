@@ -1,7 +1,7 @@
 //! Shows the column mapping of an import with its open questions, and asks the user to confirm or correct it.
 
 use anyhow::bail;
-use stint_import::{Format, Preview, column_flags};
+use stint_import::{Field, Format, Preview, column_flags, with_choices};
 
 use crate::args::ImportArgs;
 use crate::client::Console;
@@ -9,8 +9,12 @@ use crate::client::table::printable;
 
 const QUESTION: &str = "Type y for this plan, or corrections such as `Code=alias, day-first`. Enter alone stops:";
 
-/// Adds the answer of the person at the terminal to `args`. Without a terminal, it fails with the flags to add.
-pub(super) async fn settle(preview: &Preview, args: &mut ImportArgs, console: &mut Console<'_>) -> anyhow::Result<()> {
+/// Returns `args` with the answer of the person at the terminal. Without a terminal, it fails with the flags to add.
+pub(super) async fn settle(
+    preview: &Preview,
+    args: &ImportArgs,
+    console: &mut Console<'_>,
+) -> anyhow::Result<ImportArgs> {
     let Preview { layout, doubts, suggested, .. } = preview;
     let plan = layout.plan(suggested).into_iter().map(|line| printable(&line));
     if args.dry_run {
@@ -26,13 +30,8 @@ pub(super) async fn settle(preview: &Preview, args: &mut ImportArgs, console: &m
         if matches!(&*answer.to_lowercase(), "" | "n" | "no") {
             break;
         }
-        let mut answered = args.clone();
-        answered.reading.column.extend(suggested.iter().cloned());
-        match answer.split(',').try_for_each(|part| apply(part.trim(), &mut answered)) {
-            Ok(()) => {
-                *args = answered;
-                return Ok(());
-            }
+        match with_answer(preview, args, &answer) {
+            Ok(answered) => return Ok(answered),
             Err(mistake) => console.note(printable(&mistake)),
         }
     }
@@ -44,6 +43,23 @@ pub(super) async fn settle(preview: &Preview, args: &mut ImportArgs, console: &m
         doubts.iter().all(|doubt| doubt.refusal.remedy.as_ref().is_some_and(|remedy| !remedy.suggestion().is_empty()));
     let others = if is_complete { "" } else { "settle the other doubts, and " };
     bail!("{effect}; for the plan above, {others}add {}", printable(&column_flags(suggested)))
+}
+
+/// The plan with the user's corrections. `Page=url` replaces the suggestion `Photo=url`.
+fn with_answer(preview: &Preview, args: &ImportArgs, answer: &str) -> Result<ImportArgs, String> {
+    let mut answered = args.clone();
+    let mut choices = std::mem::take(&mut answered.reading.column);
+    answer.split(',').try_for_each(|part| apply(part.trim(), &mut answered))?;
+    let corrections = &answered.reading.column;
+    if let Some((name, _)) = corrections.iter().find(|(name, _)| !preview.layout.has_column(name)) {
+        let known: Vec<_> = preview.layout.columns.iter().map(|column| &*column.name).collect();
+        return Err(format!("there is no column \"{name}\", only: {}", known.join(", ")));
+    }
+    let is_answered = |field: Field| field != Field::Ignore && corrections.iter().any(|(_, given)| *given == field);
+    choices.retain(|(_, field)| !(field.has_one_column() && is_answered(*field)));
+    choices.extend(preview.suggested.iter().filter(|(_, field)| !is_answered(*field)).cloned());
+    answered.reading.column = with_choices(choices, corrections);
+    Ok(answered)
 }
 
 fn apply(answer: &str, args: &mut ImportArgs) -> Result<(), String> {

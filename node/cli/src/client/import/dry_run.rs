@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use anyhow::{bail, ensure};
 use serde_json::json;
-use stint_import::{Change, Forecast, Layout, Options, Outcome, Reader, Record, Row, Summary};
+use stint_import::{Answer, Forecast, Layout, Options, Reader, Record, Row, Summary};
 
 use super::input::{Input, on_thread};
-use super::request::{self, RowResult};
+use super::request;
 use super::rows::Rows;
 use crate::args::ImportArgs;
 use crate::client::Console;
@@ -35,20 +35,20 @@ impl DryRun {
         };
         let (all, options) = (input.sample.open()?, Options { finds_duplicates: true, ..options.clone() });
         let (mut forecast, mut summary) = (Forecast::new(&options), Summary::unabridged());
-        let mut each_alone = Forecast::new(&Options { finds_duplicates: false, ..options.clone() });
         let reader = on_thread(move || Reader::open(all, &options)).await??;
         let layout = reader.layout();
         let mut rows = Rows::read(reader, 0)?;
         loop {
-            let next = rows.next_request(args.rows_per_request(), true).await?;
+            let mut next = rows.next_request(args.rows_per_request(), true).await?;
             let Some(first) = next.first() else { break };
             console.show_progress(format_args!("checking {} {}", layout.unit, first.line));
-            let mut outcomes: Vec<_> = next.iter().map(|row| each_alone.of(row, layout.unit)).collect();
-            if is_checked {
-                ask_server(client, &next, &mut outcomes).await?;
+            for row in &mut next {
+                forecast.check(row);
+                row.mark_as_dry_run();
             }
-            for (row, alone) in next.iter().zip(outcomes) {
-                summary.add(row, alone.map(|alone| forecast.after_earlier_rows(row, layout.unit, alone)).as_ref());
+            let mut answers = if is_checked { ask_server(client, &next).await? } else { Vec::new() }.into_iter();
+            for row in &next {
+                summary.add(row, forecast.of(row, layout.unit, &mut answers).as_ref());
             }
         }
         console.show_progress("");
@@ -72,16 +72,34 @@ impl DryRun {
         Ok(if refused == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 
+    /// At a terminal, asks before the rows of an unknown host change links of the first domain.
+    pub(super) async fn confirm_hosts(&self, args: &ImportArgs, console: &mut Console<'_>) -> anyhow::Result<()> {
+        let warnings = self.summary.guessed_hosts();
+        if warnings.is_empty() || args.domain.is_some() || !console.can_ask() {
+            return Ok(());
+        }
+        for warning in warnings {
+            console.note(printable(&warning));
+        }
+        ensure!(
+            console.confirm("Change these links?").await?,
+            "nothing was imported; correct the hosts in the file, or choose their domain with --domain"
+        );
+        Ok(())
+    }
+
     /// Lists the deleted links that an update will bring back. At a terminal, the user has to agree.
     pub(super) async fn confirm_returns(&self, console: &mut Console<'_>) -> anyhow::Result<()> {
-        if self.summary.returned == 0 {
+        if self.summary.links.returned == 0 {
             return Ok(());
         }
         console.note(
             "these deleted links will work again (if not from the bin, then without their old password and limits):",
         );
         for (line, link) in &self.summary.first_returns {
-            console.note(printable(&format!("  {} {line}: {link}", self.layout.unit)));
+            for text in format!("{} {line}: {link}", self.layout.unit).lines() {
+                console.note(format_args!("  {}", printable(text)));
+            }
         }
         ensure!(!console.can_ask() || console.confirm("Bring them back?").await?, "nothing was imported");
         Ok(())
@@ -94,36 +112,23 @@ async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
     let mode = json!({ "dry_run": true, "update": update.then_some(["url"]) });
     let row = Record::from_iter([("url", json!("https://example.com/")), ("mode", mode)]);
     match &request::create(client, "import-dry-run", &[&row]).await?[..] {
-        [RowResult::Failed { problem }] if problem.status == 403 => bail!("--update isn't allowed: {}", problem.detail),
-        [RowResult::Failed { problem }] if problem.field.as_deref() != Some("url") => {
+        [Answer { problem: Some(problem), .. }] if problem.status == 403 => {
+            bail!("--update isn't allowed: {}", problem.detail)
+        }
+        [Answer { problem: Some(problem), .. }] if problem.field.as_deref() != Some("url") => {
             bail!("the server is of a release without --update; upgrade it")
         }
         _ => Ok(()),
     }
 }
 
-/// Sends the rows that passed the local checks to the server as a dry run, and updates their outcomes.
-async fn ask_server(client: &ApiClient, rows: &[Row], outcomes: &mut [Option<Outcome>]) -> anyhow::Result<()> {
-    let mut requests = Vec::new();
-    for (at, row) in rows.iter().enumerate().filter(|(at, _)| outcomes[*at].as_ref().is_some_and(Outcome::has_link)) {
-        requests.extend(row.link.iter().flatten().map(|link| (at, link.as_dry_run(), false)));
-        requests.extend(row.siblings.iter().map(|link| (at, link.as_dry_run(), true)));
+/// The server's answers to all requests of these rows.
+async fn ask_server(client: &ApiClient, rows: &[Row]) -> anyhow::Result<Vec<Answer>> {
+    let (requests, mut answers) = (rows.iter().flat_map(Row::requests).collect::<Vec<_>>(), Vec::new());
+    while answers.len() < requests.len() {
+        let next = request::create(client, "import-dry-run", &requests[answers.len()..]).await?;
+        ensure!(!next.is_empty(), "the server returned no results; is it a Stint server?");
+        answers.extend(next);
     }
-    let mut left = &requests[..];
-    while !left.is_empty() {
-        let links: Vec<&Record> = left.iter().map(|(_, link, _)| link).collect();
-        let results = request::create(client, "import-dry-run", &links).await?;
-        ensure!(!results.is_empty(), "the server returned no results; is it a Stint server?");
-        let (done, rest) = left.split_at(results.len().min(left.len()));
-        for ((at, link, is_sibling), result) in done.iter().zip(results) {
-            let row = &rows[*at];
-            outcomes[*at] = outcomes[*at].take().map(|known| match result {
-result if !is_sibling => result.into_outcome(row),
-RowResult::Failed { problem } if known.has_link() => row.lacking(link, problem.status, &problem.kind, &problem.detail),
-RowResult::Made { change: Change { was_deleted: true, .. }, .. } if matches!(&known, Outcome::Made { change, .. } if !change.was_deleted) => result.into_outcome(row),
-_ => known });
-        }
-        left = rest;
-    }
-    Ok(())
+    Ok(answers)
 }

@@ -4,9 +4,9 @@
 //! row is resent at the same index. If the server then reports a reused key, the row's link exists.
 
 use serde_json::{Map, Value};
-use stint_import::{Field, Layout, Record, Row};
+use stint_import::{Answer, Field, Layout, Record, Row};
 
-use super::request::{self, RowResult};
+use super::request;
 use crate::client::error::ClientError;
 use crate::client::http::ApiClient;
 
@@ -30,32 +30,28 @@ pub(super) async fn find_created(
     client: &ApiClient,
     idempotency_key: &str,
     links: &[&Record],
-    results: &mut [RowResult],
+    results: &mut [Answer],
 ) -> Result<(), ClientError> {
     for by_generated_code in [false, true] {
-        if !results.iter().any(was_created) {
+        if !results.iter().any(Answer::is_key_reused) {
             return Ok(());
         }
         // An empty row keeps the indexes of the other rows, and the server refuses it.
-        let repeat = |(link, result): (&&Record, &RowResult)| {
-            if was_created(result) { as_it_was(link, by_generated_code) } else { Record::default() }
+        let repeat = |(link, result): (&&Record, &Answer)| {
+            if result.is_key_reused() { as_it_was(link, by_generated_code) } else { Record::default() }
         };
         let repeated: Vec<Record> = links.iter().zip(&*results).map(repeat).collect();
         let found = request::create(client, idempotency_key, &repeated.iter().collect::<Vec<_>>()).await?;
-        for (result, found) in results.iter_mut().zip(found).filter(|(_, it)| matches!(it, RowResult::Made { .. })) {
+        for (result, found) in results.iter_mut().zip(found).filter(|(_, it)| it.problem.is_none()) {
             *result = found;
         }
     }
-    for result in results.iter_mut().filter(|result| was_created(result)) {
-        if let RowResult::Failed { problem } = result {
+    for result in results.iter_mut().filter(|result| result.is_key_reused()) {
+        if let Some(problem) = &mut result.problem {
             "the earlier release has created this link, with other values: check it".clone_into(&mut problem.detail);
         }
     }
     Ok(())
-}
-
-fn was_created(result: &RowResult) -> bool {
-    matches!(result, RowResult::Failed { problem } if problem.kind.ends_with("/idempotency-key-reused"))
 }
 
 /// The request that the earlier release sent for this link. If a row had a custom name and a generated code, that

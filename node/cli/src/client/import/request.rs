@@ -2,51 +2,11 @@
 
 use std::collections::HashSet;
 
-use serde::Deserialize;
 use serde_json::{Value, json};
-use stint_import::{Change, Outcome, Record, Row};
+use stint_import::{Answer, Outcome, Record, Rejection, Row};
 
 use crate::client::error::{ApiProblem, ClientError};
-use crate::client::http::{Answer, ApiClient, Call};
-
-/// The result of a row.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(untagged)]
-pub(super) enum RowResult {
-    Failed {
-        problem: ApiProblem,
-    },
-    /// The row has a link, which is new (201) or existed before (200).
-    Made {
-        status: u16,
-        code: String,
-        short_url: String,
-        #[serde(flatten)]
-        change: Change,
-    },
-    WouldBeMade(DryRunResult),
-}
-
-/// The result of a new link in a dry run, which has no code yet.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct DryRunResult {
-    #[serde(rename = "index")]
-    _index: u64,
-    status: u16,
-}
-
-impl RowResult {
-    pub(super) fn into_outcome(self, row: &Row) -> Outcome {
-        match self {
-            Self::Made { status, code, short_url, change } => row.made(status, code, short_url, change),
-            Self::WouldBeMade(result) => row.made(result.status, String::new(), String::new(), Change::default()),
-            Self::Failed { problem: ApiProblem { status, kind, field, detail, .. } } => {
-                row.refused(status, &kind, field.as_deref(), &detail)
-            }
-        }
-    }
-}
+use crate::client::http::{self, ApiClient, Call};
 
 /// Whether the API key may restore clicks and creation dates. It probes with a link that has clicks and an invalid
 /// `max_visits`: the server only reports `max_visits` if it has accepted the clicks.
@@ -54,7 +14,9 @@ pub(super) async fn may_restore(client: &ApiClient) -> Result<bool, ClientError>
     let fields =
         [("url", json!("https://example.com/")), ("max_visits", json!(0)), ("restore", json!({ "clicks": 1 }))];
     let results = create(client, "import-may-restore", &[&Record::from_iter(fields)]).await?;
-    Ok(matches!(&results[..], [RowResult::Failed { problem }] if problem.field.as_deref() == Some("max_visits")))
+    Ok(
+        matches!(&results[..], [Answer { problem: Some(problem), .. }] if problem.field.as_deref() == Some("max_visits")),
+    )
 }
 
 /// Creates these links, or only the first ones if the request would be too large. Returns their results.
@@ -62,15 +24,15 @@ pub(super) async fn create(
     client: &ApiClient,
     idempotency_key: &str,
     mut links: &[&Record],
-) -> Result<Vec<RowResult>, ClientError> {
+) -> Result<Vec<Answer>, ClientError> {
     loop {
         let call = Call::post("/api/v1/links/bulk", links, Some(idempotency_key.to_owned()));
         match client.send(&call, read_results).await {
             Err(error) if error.status() == Some(413) => match links.len() {
                 0 | 1 => {
                     let (kind, detail) = ("/docs/problems/body-too-large".to_owned(), error.to_string());
-                    let problem = ApiProblem { kind, status: 413, detail, ..ApiProblem::default() };
-                    return Ok(vec![RowResult::Failed { problem }]);
+                    let problem = Some(Rejection { kind, status: 413, detail, ..Rejection::default() });
+                    return Ok(vec![Answer { status: 413, problem, ..Answer::default() }]);
                 }
                 count => links = &links[..count / 2],
             },
@@ -98,7 +60,7 @@ fn names(link: &Record) -> impl Iterator<Item = (Option<&str>, &str)> {
     link.link_names().map(move |name| (domain, name))
 }
 
-/// Creates the links for the rows' names on other domains. A failure is recorded in the row's outcome.
+/// Creates the links for the rows' names on other domains. The results are added to the rows' outcomes.
 pub(super) async fn create_siblings(
     client: &ApiClient,
     idempotency_key: &str,
@@ -115,8 +77,8 @@ pub(super) async fn create_siblings(
         let results = create(client, &format!("{idempotency_key}-siblings-{done}"), &links).await?;
         anyhow::ensure!(!results.is_empty(), "the server returned no results; is it a Stint server?");
         for ((at, link), result) in siblings[done..].iter().zip(&results) {
-            if let RowResult::Failed { problem } = result {
-                outcomes[*at] = Some(rows[*at].lacking(link, problem.status, &problem.kind, &problem.detail));
+            if let Some(outcome) = &mut outcomes[*at] {
+                rows[*at].add_sibling(outcome, link, result);
             }
         }
         done += results.len();
@@ -125,18 +87,19 @@ pub(super) async fn create_siblings(
 }
 
 /// Reads the results of the first rows. The rows after them were not processed.
-fn read_results(answer: Answer) -> Result<Vec<RowResult>, ClientError> {
-    let mut results: Vec<RowResult> = answer.success()?.json()?;
-    let is_limited = |result: &RowResult| matches!(result, RowResult::Failed { problem } if problem.status == 429);
+fn read_results(answer: http::Answer) -> Result<Vec<Answer>, ClientError> {
+    let mut results: Vec<Answer> = answer.success()?.json()?;
+    let is_limited = |result: &Answer| result.problem.as_ref().is_some_and(|problem| problem.status == 429);
     let processed = results.iter().rposition(|result| !is_limited(result)).map_or(0, |last| last + 1);
     results.truncate(processed.max(1));
     for result in &results {
         // These errors concern the load or the server, not the row. The whole request must be repeated, because the
         // server may have created the links of later rows.
-        if let RowResult::Failed { problem } = result
+        if let Some(problem) = &result.problem
             && matches!(problem.status, 408 | 429 | 500..)
         {
-            return Err(ClientError::Refused(Box::new(problem.clone())));
+            let Rejection { status, kind, title, field, detail, request_id } = problem.clone();
+            return Err(ClientError::Refused(Box::new(ApiProblem { kind, title, status, detail, field, request_id })));
         }
     }
     Ok(results)

@@ -1,8 +1,8 @@
 //! `/api/v1/links/bulk`: creates many links with one request, and returns a result for each.
 //!
 //! Links are created while the body arrives, many at a time. The response begins when all are done, because some
-//! clients send everything before they read anything. Until then, a row takes 32 bytes of memory and its alias. If a row
-//! fails, the others are kept.
+//! clients send everything before they read anything. Until then, a row takes 64 bytes of memory and its alias. If a
+//! row fails, the others are kept.
 
 mod answer;
 

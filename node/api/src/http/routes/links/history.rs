@@ -65,6 +65,12 @@ pub(crate) struct LinkFieldChange {
     new: Value,
 }
 
+impl From<FieldChange> for LinkFieldChange {
+    fn from(FieldChange { field, old, new }: FieldChange) -> Self {
+        Self { field, old, new }
+    }
+}
+
 /// Show the history of a link
 ///
 /// Who changed what and when, with old and new values. A link in the bin still has its history.
@@ -100,9 +106,6 @@ fn show(Entry { version, at, by, action, changes }: Entry) -> LinkHistoryEntry {
         at: at.map(|at| at.to_string()),
         by: by.map(|Actor { name, key_id, person_id }| LinkEditor { name, key_id, person_id }),
         action: json!(action),
-        changes: changes
-            .into_iter()
-            .map(|FieldChange { field, old, new }| LinkFieldChange { field, old, new })
-            .collect(),
+        changes: changes.into_iter().map(LinkFieldChange::from).collect(),
     }
 }

@@ -1,6 +1,9 @@
 //! The part of a bulk request's row that makes it an update or a dry run.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stint_service::links::{FieldSet, RowMode};
 use utoipa::ToSchema;
 
@@ -14,6 +17,11 @@ pub(crate) struct ModeRequest {
     /// days. A listed field that the row lacks is removed, except `password`, `disabled` and `other_names`. This needs
     /// the scope `links:write`.
     update: Option<Vec<String>>,
+    /// A field that has this value now keeps it, even if `update` lists the field. For example, `{"tags": ["a|b"]}`.
+    #[schema(value_type = Option<Object>)]
+    keep_if: Option<BTreeMap<String, Value>>,
+    /// Refuses the row unless it updates a link that isn't deleted. `url` can then be empty, unless `update` has it.
+    needs_link: Option<bool>,
     /// Refuses the row unless it updates a link that has a password.
     needs_password: Option<bool>,
     /// Checks the row, and changes nothing. A row that would be created gets 201 without a `code`, although its name
@@ -23,14 +31,22 @@ pub(crate) struct ModeRequest {
 
 impl ModeRequest {
     pub(crate) fn validate(self) -> Result<RowMode, Problem> {
-        if self.update.iter().flatten().any(|name| !FieldSet::NAMES.contains(&name.as_str())) {
-            let detail = format!("use any of {}", FieldSet::NAMES.join(", "));
-            return Err(Problem::field(ProblemKind::InvalidField, "mode.update", detail));
-        }
+        let keep_if = self.keep_if.unwrap_or_default();
+        check_names("mode.update", self.update.iter().flatten())?;
+        check_names("mode.keep_if", keep_if.keys())?;
         Ok(RowMode {
             update: self.update.map(|names| names.iter().map(String::as_str).collect()),
+            keep_if,
+            needs_link: self.needs_link == Some(true),
             needs_password: self.needs_password == Some(true),
             is_dry_run: self.dry_run == Some(true),
         })
     }
+}
+
+fn check_names<'a>(field: &str, mut names: impl Iterator<Item = &'a String>) -> Result<(), Problem> {
+    if names.all(|name| FieldSet::NAMES.contains(&name.as_str())) {
+        return Ok(());
+    }
+    Err(Problem::field(ProblemKind::InvalidField, field, format!("use any of {}", FieldSet::NAMES.join(", "))))
 }

@@ -31,9 +31,10 @@ fn refused(format: Format, text: &[u8]) -> (u16, String) {
 fn judged(status: u16, body: &str) -> Result<Vec<String>, ClientError> {
     let (url, body) = ("http://a/api/v1/links/bulk".to_owned(), Bytes::copy_from_slice(body.as_bytes()));
     let status = StatusCode::from_u16(status).unwrap();
-    let results = read_results(Answer { url, status, location: None, retry_after: None, body, anonymous: false })?;
+    let results =
+        read_results(http::Answer { url, status, location: None, retry_after: None, body, anonymous: false })?;
     let row = row(Format::Text, b"\n\nhttp://x/", false);
-    Ok(results.into_iter().map(|result| row.entry(&result.into_outcome(&row)).to_string()).collect())
+    Ok(results.into_iter().map(|result| row.entry(&row.outcome(result)).to_string()).collect())
 }
 
 fn failed(status: u16) -> String {

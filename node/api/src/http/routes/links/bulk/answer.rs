@@ -8,6 +8,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
 use serde::Serialize;
+use stint_import::{Answer, Change};
 use stint_service::limits::{Allowance, Excess};
 use stint_tasks::shares::Share;
 use utoipa::ToSchema;
@@ -16,7 +17,8 @@ use super::rows::Shape;
 use crate::http::capacity::Pace;
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::limits::add_allowance_headers;
-use crate::http::new_links::drafts::Outcome;
+use crate::http::new_links::drafts::{Outcome, answer_with};
+use crate::http::routes::links::history::LinkFieldChange;
 use crate::http::state::{Api, RequestId};
 
 const NDJSON: HeaderValue = HeaderValue::from_static("application/x-ndjson");
@@ -41,11 +43,25 @@ pub(crate) struct BulkResult {
     short_url: Option<String>,
     /// The fields that an update has changed, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    changed: Option<Vec<&'static str>>,
+    changed: Option<Vec<String>>,
     /// True if an update has brought a deleted link back.
     #[serde(skip_serializing_if = "Option::is_none")]
     was_deleted: Option<bool>,
-    /// Why no link was created.
+    /// The old and new values of an update. Left out once those of the request take 8 MiB. This and the next three
+    /// fields need the scope `links:read`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    differences: Option<Vec<LinkFieldChange>>,
+    /// When the link was last changed before this update, or else created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    last_changed_at: Option<String>,
+    /// The name of the person or API key that made that change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_changed_by: Option<String>,
+    /// The protection that the link keeps although the row lacks it, such as `password`, and `other_names`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept: Option<Vec<String>>,
+    /// Why no link was created. If there is also a `code`, the link was updated, but didn't get the row's new names.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<ProblemBody>,
 }
@@ -103,29 +119,38 @@ pub(super) fn answer(
 
 impl BulkResult {
     fn new(api: &Api, index: usize, outcome: Outcome, excess: Option<Excess>, request_id: &str) -> Self {
-        let failed = |problem: &Problem| {
-            let (status, problem) =
-                (problem.kind().status().as_u16(), Some(problem.body(api.settings.base_path(), request_id)));
-            Self { index, status, problem, ..Self::default() }
+        let failed = |result: Self, problem: &Problem| {
+            let body = problem.body(api.settings.base_path(), request_id);
+            Self { status: problem.kind().status().as_u16(), problem: Some(body), ..result }
         };
+        let empty = Self { index, ..Self::default() };
         match outcome {
-            Outcome::Done { key, alias, domain, created, update } => {
-                let code = api.code_of(key, alias.as_ref());
-                let status = if created { StatusCode::CREATED } else { StatusCode::OK };
-                let short_url = Some(api.short_url(domain, &code));
-                Self {
-                    index,
-                    status: status.as_u16(),
-                    code: Some(code),
-                    short_url,
-                    changed: Some(update.changed.names().collect::<Vec<_>>()).filter(|names| !names.is_empty()),
-                    was_deleted: update.was_deleted.then_some(true),
-                    problem: None,
-                }
-            }
-            Outcome::Accepted => Self { index, status: StatusCode::CREATED.as_u16(), ..Self::default() },
-            Outcome::Failed(problem) => failed(&problem),
-            Outcome::Limited => failed(&excess.expect("rows are only refused if a limit was reached").into()),
+            Outcome::Done(link) => Self::of_link(index, answer_with(api, link)),
+            Outcome::LacksNames(link, problem) => failed(Self::of_link(index, answer_with(api, *link)), &problem),
+            Outcome::Accepted => Self { status: StatusCode::CREATED.as_u16(), ..empty },
+            Outcome::Failed(problem) => failed(empty, &problem),
+            Outcome::Limited => failed(empty, &excess.expect("rows are only refused if a limit was reached").into()),
         }
     }
+
+    fn of_link(index: usize, Answer { status, code, short_url, change, problem: _ }: Answer) -> Self {
+        let Change { changed, was_deleted, differences, kept, last_changed_at, last_changed_by } = change;
+        Self {
+            index,
+            status,
+            code: Some(code),
+            short_url: Some(short_url),
+            changed: unless_empty(changed),
+            was_deleted: was_deleted.then_some(true),
+            differences: unless_empty(differences.into_iter().map(LinkFieldChange::from).collect()),
+            last_changed_at,
+            last_changed_by,
+            kept: unless_empty(kept),
+            problem: None,
+        }
+    }
+}
+
+fn unless_empty<T>(list: Vec<T>) -> Option<Vec<T>> {
+    Some(list).filter(|list| !list.is_empty())
 }
