@@ -116,7 +116,7 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     }
     let (input, choices) = (upload.input.clone(), upload.choices.clone());
     let (known, now) = (domains.clone(), UnixMs::from_clock(api.clock.unix_ms()));
-    let reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known, now)).await? {
+    let mut reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known, now)).await? {
         Err(ReadFailure::TooLarge) => {
             return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large());
         }
@@ -127,24 +127,20 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     };
     // Charge the memory of the parsed rows, because a compressed workbook can expand far beyond its file size.
     account::charge_body(&api.capacity.memory, reading.as_ref().map_or(0, Reading::weight))?;
-    match reading {
-        Ok(mut reading) if reading.doubts.is_empty() && upload.confirmed == upload.choices.fingerprint() => {
-            // As in the preview, a later row gets the name if the server refuses the first row that wants it.
-            if reading
-                .outcomes
-                .iter()
-                .flatten()
-                .any(|it| it.result.as_ref().is_err_and(|refusal| refusal.status == 409))
-            {
-                results::dry_run(api, creator.clone(), &request_id, &mut reading).await;
-            }
-            Ok(page(StatusCode::OK, &results::import(api, layout(), creator, &request_id, upload, &reading).await))
+    if let Some(reading) = reading.as_mut().ok().filter(|reading| reading.doubts.is_empty()) {
+        let is_confirmed = upload.confirmed == upload.choices.fingerprint();
+        // As in the preview, a later row gets the name if the server refuses the first row that wants it.
+        let has_conflicts =
+            reading.outcomes.iter().flatten().any(|it| it.result.as_ref().is_err_and(|refusal| refusal.status == 409));
+        if !is_confirmed || has_conflicts || !upload.seen.is_empty() {
+            results::dry_run(api, creator.clone(), &request_id, reading).await;
         }
-        mut reading => {
-            if let Some(reading) = reading.as_mut().ok().filter(|reading| reading.doubts.is_empty()) {
-                results::dry_run(api, creator, &request_id, reading).await;
-            }
-            Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, domains, reading)))
+        if is_confirmed && (upload.seen.is_empty() || upload.seen == differences::fingerprint(&reading.outcomes)) {
+            return Ok(page(
+                StatusCode::OK,
+                &results::import(api, layout(), creator, &request_id, upload, reading).await,
+            ));
         }
     }
+    Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, domains, reading)))
 }

@@ -81,10 +81,10 @@ pub enum LinkError {
     NoPassword,
     #[error("your team has no link with this name, or has deleted it")]
     NoLinkToUpdate,
-    /// A row of an update has the name `other` too, which shows that it describes another link.
+    /// The generated code or a further name in a row of an update shows that it describes the link `other`.
     #[error(
-        "the row is for `{name}`, but `{other}` in it is another of your team's links; an update renames no link, so \
-         do that in the link's settings, or remove one of the two names from the row"
+        "the row for `{name}` has a name or the generated code of your link `{other}`, but not its short URL; an \
+         update renames no link and moves none, so write that short URL, or remove the row's other names and codes"
     )]
     RowOfOtherLink { name: Alias, other: Alias },
     #[error(transparent)]

@@ -32,7 +32,7 @@ async fn a_wrong_import_is_redone_whether_its_links_are_live_in_the_bin_or_erase
 
     let (_, shown, _) = update(&node, file, &["--dry-run"]).await;
     assert!(shown.contains("5 would be imported (1 changed, 2 brought back), 0 refused"), "{shown}");
-    assert!(shown.find("/erased: was deleted").unwrap() < shown.find("/live: changed").unwrap(), "{shown}");
+    assert!(shown.find("/erased: was deleted for good").unwrap() < shown.find("/live: changed").unwrap(), "{shown}");
     assert_eq!(targets().await, ["wrong", "410", "410", "404"]);
 
     let (code, total, said) = update(&node, file, &[]).await;

@@ -160,6 +160,9 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
         if earlier.line > 0 {
             console.note(format_args!("continuing after {} {}", layout.unit, earlier.line));
         }
+        if args.update {
+            console.note("links that the interrupted request has changed already will count as unchanged");
+        }
         if let Some(warning) = earlier.warning(SystemClock.unix_ms()) {
             console.note(warning);
         }

@@ -16,7 +16,11 @@ const IGNORED: [(&str, &[Field], &str); 7] = [
     ("valid_from", &[Field::ValidFrom], "the link keeps its start; `never` removes it"),
     ("expires_at", &[Field::ExpiresAt], "the link keeps its expiry; `never` removes it"),
     ("max_visits", &[Field::MaxVisits], "the link keeps its visit limit; `unlimited` removes it"),
-    ("rules", &[Field::Rules, Field::IosUrl, Field::AndroidUrl], "the link keeps its rules"),
+    (
+        "rules",
+        &[Field::Rules, Field::IosUrl, Field::AndroidUrl],
+        "the link's rules and targets for devices stay as they are",
+    ),
     ("other_names", &[Field::FormerCodes], "the link keeps all its names"),
 ];
 
@@ -50,7 +54,7 @@ impl EffectKind {
         matches!(self, Self::Returned | Self::Changed)
     }
 
-    pub const fn words(self) -> &'static str {
+    const fn words(self) -> &'static str {
         match self {
             Self::Returned => "was deleted, and comes back",
             Self::Changed => "changed",
@@ -98,6 +102,16 @@ impl Effect {
         }
     }
 
+    /// What happens to the link, in a few words.
+    pub fn words(&self) -> &'static str {
+        let was_erased = self.change.differences.iter().any(|it| it.field == "url" && it.old == "");
+        if was_erased && self.kind == EffectKind::Returned {
+            "was deleted for good, and comes back without any password or limit that it had"
+        } else {
+            self.kind.words()
+        }
+    }
+
     /// Whether a list of differences has this link.
     pub fn is_listed(&self) -> bool {
         self.kind != EffectKind::Unchanged || !self.ignored.is_empty()
@@ -134,7 +148,7 @@ impl Effect {
             _ => self.last_change(to_the_minute).map(|last| format!(" ({last})")).unwrap_or_default(),
         };
         let link = if self.short_url.is_empty() { "a generated code" } else { &self.short_url };
-        let mut lines = vec![format!("{link}: {}{more}", self.kind.words())];
+        let mut lines = vec![format!("{link}: {}{more}", self.words())];
         lines.extend(self.differences(as_json).into_iter().map(|(field, excerpt)| match excerpt {
             Some(Excerpt { before, old, new, after }) => {
                 format!("  {field}: {before}{old}{after} -> {before}{new}{after}")
@@ -149,6 +163,10 @@ impl Effect {
 /// JSON shows the spaces and line breaks in a text. A target has none.
 fn as_json(field: &str, value: &Value) -> String {
     match value {
+        Value::Null if field == "disabled" => "no".to_owned(),
+        _ if field == "disabled" => {
+            value["reason"].as_str().map_or_else(|| "yes".to_owned(), |why| format!("yes: {why}"))
+        }
         Value::Null => "none".to_owned(),
         Value::String(url) if field == "url" => url.clone(),
         _ => value.to_string(),

@@ -183,10 +183,9 @@ fn add(names: &mut Vec<Found>, new: Found, is_exact: bool, mapping: &Mapping, do
     } else {
         names.iter().any(|known| known.name == new.name && known.host == new.host)
     };
-    // The short URL says which link is meant, not a column that has only its end, or that "Save as CSV" has copied.
-    let is_copy =
-        mapping.may_be_saved_table && mapping.columns[first.column].name == "code" && first.name.contains('/');
-    let comes_first = is_exact && first.host.is_none() && (is_copy || ends_with_name(&new.name, &first.name));
+    // The short URL says which link is meant, not a column such as `code` or `keyword` beside it.
+    let is_own_table = matches!(mapping.product, None | Some(Product::Stint));
+    let comes_first = is_exact && is_own_table && mapping.columns[first.column].field == Field::Alias;
     if !is_repeat {
         names.insert(if comes_first { 0 } else { names.len() }, new);
     }

@@ -133,7 +133,10 @@ impl Row {
             _ if *status == 409 && is_deleted && self.is_update => {
                 "the row is of a deleted link, but its name is in use; an import deletes no link".to_owned()
             }
-            (_, Some(why)) if *status == 404 => format!("`{alias}`: {detail}, and the row can't create it: {why}"),
+            (_, Some(why)) if *status == 404 => {
+                let short_url = request.map(|request| self.short_url(request)).unwrap_or_default();
+                format!("`{short_url}`: {detail}, and the row can't create it: {why}")
+            }
             _ => detail.clone(),
         };
         let is_taken = *status == 409 && !link_exists && detail.contains("belongs to another link");
@@ -165,7 +168,8 @@ impl Row {
 
     /// The row's entry in the results file.
     pub fn entry(&self, outcome: &Outcome) -> Record {
-        let url = self.pointer.as_ref().or_else(|| self.requests().next()).and_then(|link| link.get("url")).cloned();
+        let request = self.pointer.as_ref().or_else(|| self.requests().next());
+        let url = request.filter(|it| !it.keeps_target()).and_then(|it| it.get("url")).cloned();
         let url = url.unwrap_or_else(|| self.origin.as_ref().and_then(|origin| origin.url.clone()).into());
         let line = Value::from(self.line);
         let mut entry = match &outcome.result {

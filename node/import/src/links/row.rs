@@ -122,9 +122,9 @@ impl Row {
         self.requests().next()?.text(field)
     }
 
-    /// Whether the row can have a value for this field. Stint's own JSON can have all.
+    /// Whether the row is from a table with a column for this field.
     pub(super) fn has_column(&self, field: Field) -> bool {
-        self.origin.as_ref().is_none_or(|origin| origin.mapping.find(field).is_some())
+        self.origin.as_ref().is_some_and(|origin| origin.mapping.find(field).is_some())
     }
 
     /// The short URL that one of the row's requests asks for. Empty if the request has no name.

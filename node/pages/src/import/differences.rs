@@ -1,6 +1,7 @@
 //! The links that an update changes, with their old and new values. The preview and the results show the same list.
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use stint_api::http::html::format::{sentence, time};
 use stint_import::{Effect, EffectKind, Excerpt, Outcome, Row};
 use stint_model::domain::timestamp::UnixMs;
@@ -21,6 +22,7 @@ pub(super) struct ListedLink {
     pub(super) line: u64,
     pub(super) short_url: String,
     pub(super) kind: EffectKind,
+    pub(super) what: &'static str,
     pub(super) last_change: Option<String>,
     /// The target of a new link.
     pub(super) target: String,
@@ -54,12 +56,24 @@ impl ListedLink {
             line,
             short_url: effect.short_url.clone(),
             kind: effect.kind,
+            what: effect.words(),
             last_change: effect.last_change(|at| at.parse::<UnixMs>().map_or_else(|_| at.to_owned(), time)),
             target: effect.target.clone(),
             fields: fields.map(|(field, excerpt)| (label(field).to_owned(), excerpt)).collect(),
             ignored: effect.ignored.iter().map(|text| sentence(&with_quotation_marks(text))).collect(),
         }
     }
+}
+
+/// A hash of all that an update would overwrite, to notice edits since its preview.
+pub(super) fn fingerprint(outcomes: &[Option<Outcome>]) -> String {
+    let mut hash = Sha256::new();
+    for effect in outcomes.iter().flatten().flat_map(|outcome| &outcome.effects).filter(|it| it.kind.is_change()) {
+        let change = &effect.change;
+        // The nodes of a fleet can have different public URLs, so this leaves out the short URL.
+        hash.update(json!([change.changed, change.was_deleted, change.differences]).to_string());
+    }
+    hex::encode(&hash.finalize()[..8])
 }
 
 fn on_one_line(field: &str, value: &Value) -> String {

@@ -39,6 +39,8 @@ pub(super) struct Upload {
     pub(super) choices: Choices,
     /// The [`Choices::fingerprint`] of the preview in which the visitor has pressed "Import".
     pub(super) confirmed: String,
+    /// For an update: the fingerprint of the differences in that preview. Empty when the rest of an update is retried.
+    pub(super) seen: String,
 }
 
 /// The user's settings for parsing the input. An empty value means the default, or automatic detection.
@@ -71,6 +73,7 @@ pub(super) struct Choices {
 struct Step {
     file_name: String,
     confirmed: String,
+    seen: String,
     /// For each column, the field that was selected when the preview was shown.
     was: Vec<String>,
 }
@@ -86,14 +89,14 @@ impl Upload {
         let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
         let (mut upload, fields) = Self::split(multipart).await.map_err(|error| malformed(error.body_text()))??;
         check_token(fields.as_bytes(), session)?;
-        let Step { file_name, confirmed, was } = parse_fields(fields.as_bytes())?;
+        let Step { file_name, confirmed, seen, was } = parse_fields(fields.as_bytes())?;
         if upload.file_name.is_empty() {
             upload.file_name = file_name;
         }
         upload.file_name = upload.file_name.chars().take(100).collect();
         let mut choices: Choices = parse_fields(fields.as_bytes())?;
         choices.prefer_corrections(&was);
-        Ok(Self { choices, confirmed, ..upload })
+        Ok(Self { choices, confirmed, seen, ..upload })
     }
 
     /// Separates the input from the other fields, which are returned as a URL-encoded form.

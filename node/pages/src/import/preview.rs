@@ -7,7 +7,7 @@ use stint_api::http::html::layout::Layout;
 use stint_import::{Domains, EffectKind, Field, LinkCounts, Outcome, Record, Remedy, Row, Stop, Summary};
 use stint_model::domain::timestamp::UnixMs;
 
-use super::differences::Differences;
+use super::differences::{Differences, fingerprint};
 use super::form::Upload;
 use super::reading::{ReadFailure, Reading, advice, in_own_words, notes, reason, shown};
 
@@ -42,6 +42,8 @@ struct Found {
     incomplete: u64,
     counts: LinkCounts,
     differences: Differences,
+    /// The fingerprint of all differences.
+    seen: String,
     /// Warnings about hosts that aren't short domains. The user must agree to them.
     guessed_hosts: Vec<String>,
     examples: Vec<Example>,
@@ -146,6 +148,7 @@ impl Found {
             incomplete: summary.incomplete,
             counts: summary.links,
             differences: Differences::of(rows, outcomes),
+            seen: fingerprint(outcomes),
             guessed_hosts: summary.guessed_hosts(),
         }
     }

@@ -152,18 +152,25 @@ impl ManageLinks {
         found: Option<&Link>,
         by: &Permit<WriteLinks>,
     ) -> Result<(), LinkError> {
-        // For a link that exists, a taken name is only left out, unless it is the generated code of another link.
-        let suspects = match found {
-            Some(link) => Vec::from_iter(drawn_code(row).filter(|code| self.lacks(link, code))),
-            None => all_names(row),
+        let is_other = |other: &Link| is_own(other, by) && other.content.is_some();
+        let refused = |other: &Link| {
+            let shown = other.alias.clone().unwrap_or_else(|| self.code(other.key));
+            Err(LinkError::RowOfOtherLink { name: name.clone(), other: shown })
         };
-        for suspect in suspects.into_iter().filter(|suspect| *suspect != name) {
-            if let Some(other) = self.find_for(row, suspect).await?
-                && is_own(&other, by)
-                && other.content.is_some()
-                && (found.is_none() || self.code(other.key) == *suspect)
-            {
-                return Err(LinkError::RowOfOtherLink { name: name.clone(), other: suspect.clone() });
+        // A generated code identifies a link on any domain.
+        let is_of_found = |code: &Alias| {
+            found.is_some_and(|link| self.code(link.key) == *code || link.naming.former_codes.contains(code))
+        };
+        if let Some(key) =
+            drawn_code(row).filter(|code| !is_of_found(code)).and_then(|code| self.codec.key(code.as_str()))
+            && let Some(other) = self.store.find(key).await?.filter(is_other)
+        {
+            return refused(&other);
+        }
+        // For a link that exists, a taken name is only left out.
+        for further in all_names(row).into_iter().filter(|further| found.is_none() && *further != name) {
+            if let Some(other) = self.find_for(row, further).await?.filter(is_other) {
+                return refused(&other);
             }
         }
         Ok(())

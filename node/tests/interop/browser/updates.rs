@@ -41,6 +41,10 @@ async fn the_preview_and_the_results_list_the_same_differences() {
     assert_eq!(texts(&browser, ".totals dd").await, json!(["1", "1", "2", "1"]));
     assert_eq!(texts(&browser, ".differences li:first-child :is(del, ins)").await, json!(["2026", "2027"]));
     assert!(!texts(&browser, "main").await.to_string().contains("red-kite"));
+    admin.patch("/api/v1/links/graz", &json!({ "url": "https://example.com/colleague" })).await;
+    browser.press("Apply the changes").await;
+    browser.sees("Some links have changed since your preview").await;
+    assert_eq!(visit(&admin, "localhost", "graz").await, "colleague");
     let shown = texts(&browser, ".totals, .differences").await;
     apply(&browser).await;
     assert_eq!(texts(&browser, ".totals, .differences").await, shown);

@@ -82,7 +82,7 @@ impl DryRun {
             console.note(printable(&warning));
         }
         ensure!(
-            console.confirm("Change these links?").await?,
+            console.confirm("--dry-run lists these links. Change them?").await?,
             "nothing was imported; correct the hosts in the file, or choose their domain with --domain"
         );
         Ok(())
