@@ -88,7 +88,13 @@ pub(super) async fn create_siblings(
 
 /// Reads the results of the first rows. The rows after them were not processed.
 fn read_results(answer: http::Answer) -> Result<Vec<Answer>, ClientError> {
-    let mut results: Vec<Answer> = answer.success()?.json()?;
+    let answer = answer.success()?;
+    let mut results: Vec<Answer> = answer.json()?;
+    // Only a new link in a dry run has no code yet.
+    let is_foreseen = |result: &Answer| result.status == 201 && result.short_url.is_empty();
+    if results.iter().any(|result| result.problem.is_none() && result.code.is_empty() && !is_foreseen(result)) {
+        return Err(ClientError::Unreadable { url: answer.url, reason: "a result has no code".to_owned() });
+    }
     let is_limited = |result: &Answer| result.problem.as_ref().is_some_and(|problem| problem.status == 429);
     let processed = results.iter().rposition(|result| !is_limited(result)).map_or(0, |last| last + 1);
     results.truncate(processed.max(1));
