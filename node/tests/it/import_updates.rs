@@ -138,3 +138,16 @@ async fn a_row_without_a_target_leaves_a_link_in_the_bin() {
     assert_eq!(update(&node, "alias,title\nbinned,New\n", &[]).await.0, 1);
     assert_eq!(visit(&node.client(), "localhost", "binned").await, "410");
 }
+
+#[tokio::test]
+async fn a_dry_run_does_not_tell_another_teams_name_from_a_free_one() {
+    let node = TestNode::start().await;
+    let team = node.client_of("hr", &LINKS).await;
+    team.create(&link(None, Some("ours"), "")).await;
+    node.client().create(&link(None, Some("theirs"), "")).await;
+    let mode = json!({ "update": ["title"], "needs_link": true, "dry_run": true });
+    let rows =
+        ["theirs", "free"].map(|name| json!({ "url": "", "alias": name, "other_names": ["ours"], "mode": mode }));
+    let results = team.post("/api/v1/links/bulk", &json!(rows)).await.json();
+    assert_eq!([&results[0]["status"], &results[1]["status"]], [404, 404]);
+}

@@ -113,8 +113,9 @@ impl ManageLinks {
         let found = self.find_for(row, name).await?;
         // A row that only adds names overwrites nothing.
         let writes = row.content.is_some() && mode.update != Some(FieldSet::from_iter(["other_names"]));
-        if writes && (found.is_some() || !mode.needs_link) {
-            self.check_is_of_one_link(row, name, found.as_ref().filter(|link| is_own(link, by)), by).await?;
+        let own = found.as_ref().filter(|link| is_own(link, by));
+        if writes && (own.is_some() || !mode.needs_link) {
+            self.check_is_of_one_link(row, name, own, by).await?;
         }
         let Some(link) = found else { return Ok(None) };
         let taken = || CreateError::AliasTaken(name.clone()).into();
