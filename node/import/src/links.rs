@@ -2,6 +2,7 @@
 
 mod campaign;
 mod chains;
+mod claims;
 mod convert;
 mod domains;
 mod draft;

@@ -6,6 +6,8 @@ use indexmap::IndexMap;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 
 /// The fields of an object, in their order. Duplicate fields are refused, as by the server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -18,6 +20,14 @@ impl Record {
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.get(name)?.as_str()
+    }
+
+    pub(crate) fn time(&self, name: &str) -> Option<UnixMs> {
+        self.text(name)?.parse().ok()
+    }
+
+    pub(crate) fn target(&self) -> Option<TargetUrl> {
+        self.text("url")?.parse().ok()
     }
 
     /// A field of a create request's `restore`.
@@ -40,6 +50,10 @@ impl Record {
     /// Whether an update leaves the link's target as it is, because the row has none.
     pub(crate) fn keeps_target(&self) -> bool {
         self.text("url") == Some("") && self.get("mode").is_some_and(|mode| mode["needs_link"] == true)
+    }
+
+    pub(crate) fn only_adds_names(&self) -> bool {
+        self.get("mode").and_then(|mode| mode["update"].as_array()).is_some_and(|fields| *fields == ["other_names"])
     }
 
     pub(crate) fn set_mode(&mut self, name: &str, value: impl Into<Value>) {

@@ -82,14 +82,15 @@ async fn submit(State(api): State<Arc<Api>>, request: Request) -> Response {
 /// The short domains, and on which of them the team can create links.
 fn domains(api: &Api, caller: Caller) -> Domains {
     let (usable, mut open, mut closed) = (open_hosts(api, caller), BTreeSet::new(), BTreeSet::new());
-    let mut other_hosts = BTreeMap::new();
+    let (mut other_hosts, mut urls) = (BTreeMap::new(), BTreeMap::new());
     for domain in api.short_domains.all() {
+        urls.insert(domain.host.clone(), domain.url.clone());
         other_hosts.extend(domain.other_hosts.iter().map(|other| (other.host.clone(), domain.host.clone())));
         let hosts = if usable.contains(&domain.host) { &mut open } else { &mut closed };
         hosts.extend(domain.other_hosts.iter().map(|other| &other.host).chain([&domain.host]).cloned());
     }
     let (first, public_url) = (api.short_domains.public_host().to_owned(), api.settings.public_url.clone());
-    Domains { first: Some(first), public_url: Some(public_url), open, closed, other_hosts, default: None }
+    Domains { first: Some(first), public_url: Some(public_url), open, closed, other_hosts, urls, default: None }
 }
 
 /// Shows the preview, or imports the links if the visitor has seen it.

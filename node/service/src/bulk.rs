@@ -221,6 +221,9 @@ impl Bulk {
         }
         if mode.is_dry_run {
             Box::pin(self.links.create.dry_run(self.creator.author, &request)).await?;
+            if mode.update.is_some() {
+                Box::pin(self.foresee_taken_names::<D>(&request)).await?;
+            }
             return Ok(Outcome::Accepted);
         }
         let CreatedLink { link, created } =
@@ -233,6 +236,13 @@ impl Bulk {
         self.check_available()?;
         let writer = self.creator.writer::<D::Error>(&self.callers).await?;
         Ok(self.links.update_row(request, mode, &writer).await?)
+    }
+
+    async fn foresee_taken_names<D: Draft>(&self, request: &CreateRequest) -> Result<(), D::Error> {
+        let _permit = self.updating.acquire().await;
+        self.check_available()?;
+        let writer = self.creator.writer::<D::Error>(&self.callers).await?;
+        Ok(self.links.foresee_taken_names(request, &writer).await?)
     }
 }
 

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::import_products::import;
 use crate::support::TestNode;
-use crate::support::short_domains::{LINKS, link, visit};
+use crate::support::short_domains::{LINKS, link, register, visit};
 
 async fn update(node: &TestNode, file: &str, more: &[&str]) -> (i32, String, String) {
     import(node, &node.key, file.replace('@', "https://example.com/"), &[&["--update"], more].concat()).await
@@ -150,4 +150,28 @@ async fn a_dry_run_does_not_tell_another_teams_name_from_a_free_one() {
         ["theirs", "free"].map(|name| json!({ "url": "", "alias": name, "other_names": ["ours"], "mode": mode }));
     let results = team.post("/api/v1/links/bulk", &json!(rows)).await.json();
     assert_eq!([&results[0]["status"], &results[1]["status"]], [404, 404]);
+}
+
+#[tokio::test]
+async fn a_dry_run_knows_a_domains_inherited_names_and_its_scheme_and_port() {
+    let node = TestNode::start().await;
+    update(&node, "alias,url\nolder,@a\n", &[]).await;
+    register(&node.client(), "go.test", &json!({ "scheme": "http", "port": 8080 })).await;
+    for flags in [&["--dry-run"][..], &[]] {
+        let (_, shown, said) = update(&node, "short_url,url\ngo.test/older,@b\ngo.test/free,@c\n", flags).await;
+        let all = shown + &said;
+        for text in ["line 3: http://go.test:8080/free: new", "links: 1 new, 0 changed, 0 unchanged, 1 refused"] {
+            assert!(all.contains(text), "{text}: {all}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_path_of_the_public_url_is_no_folder() {
+    let node = TestNode::start_with(&[("http.public_url", "https://sho.rt/go")]).await;
+    let file = "short_url,url\nsho.rt/go/de/sale,https://example.com/\nsho.rt/outside,https://example.com/\n";
+    let (_, _, said) = import(&node, &node.key, file, &[]).await;
+    assert!(said.contains("so that path is added: line 3"), "{said}");
+    let (_, _, said) = update(&node, "short_url,url\nsho.rt/go/de/sale,@new\n", &["--folder", "keep"]).await;
+    assert!(said.contains("line 2: https://sho.rt/go/de/sale: changed"), "{said}");
 }

@@ -1,11 +1,10 @@
 //! Why a request failed. Each error is a single line.
 
-use std::fmt;
 use std::io;
 use std::time::Duration;
 
 use hyper::StatusCode;
-use serde::Deserialize;
+use stint_import::Rejection;
 
 use super::table::printable;
 
@@ -27,29 +26,17 @@ pub(super) enum ClientError {
     #[error("{server} didn't answer within {} s", .deadline.as_secs())]
     TimedOut { server: String, deadline: Duration },
     /// The server refused the request, and says why.
-    #[error("{0}")]
-    Refused(Box<ApiProblem>),
+    #[error("{}", one_line(.0))]
+    Refused(Box<Rejection>),
     /// The server requires an API key, but none was sent.
-    #[error("{0}; give a key with --key or STINT_KEY")]
-    KeyNeeded(Box<ApiProblem>),
+    #[error("{}; give a key with --key or STINT_KEY", one_line(.0))]
+    KeyNeeded(Box<Rejection>),
     /// This response doesn't come from Stint.
     #[error("{url} answered {status}{hint}")]
     Unexpected { url: String, status: StatusCode, hint: String },
     /// The request succeeded, but the response has the wrong format.
     #[error("{url} sent an invalid response ({reason}); is it a Stint server?")]
     Unreadable { url: String, reason: String },
-}
-
-/// A response of the type `application/problem+json`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-pub(super) struct ApiProblem {
-    #[serde(rename = "type")]
-    pub(super) kind: String,
-    pub(super) title: String,
-    pub(super) status: u16,
-    pub(super) detail: String,
-    pub(super) field: Option<Box<str>>,
-    pub(super) request_id: Option<String>,
 }
 
 impl ClientError {
@@ -63,14 +50,9 @@ impl ClientError {
     }
 }
 
-impl fmt::Display for ApiProblem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({}, status {}", printable(&self.detail), printable(&self.title), self.status)?;
-        match &self.request_id {
-            Some(id) => write!(f, ", request {})", printable(id)),
-            None => f.write_str(")"),
-        }
-    }
+fn one_line(Rejection { detail, title, status, request_id, .. }: &Rejection) -> String {
+    let request = request_id.as_ref().map(|id| format!(", request {}", printable(id))).unwrap_or_default();
+    format!("{} ({}, status {status}{request})", printable(detail), printable(title))
 }
 
 #[cfg(test)]
@@ -81,7 +63,7 @@ mod tests {
     fn a_problem_is_one_line_with_the_request_s_id() {
         let body = r#"{"type":"/docs/problems/alias-taken","title":"The alias is taken","status":409,
             "detail":"`a` names another link","field":"alias","request_id":"9f-1"}"#;
-        let problem: ApiProblem = serde_json::from_str(body).unwrap();
+        let problem: Rejection = serde_json::from_str(body).unwrap();
         let line = ClientError::Refused(problem.into()).to_string();
         assert_eq!(line, "`a` names another link (The alias is taken, status 409, request 9f-1)");
     }

@@ -26,7 +26,7 @@ use stint_config::Secret;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::rustls::RootCertStore;
 
-use super::error::{ApiProblem, ClientError};
+use super::error::ClientError;
 use super::table::printable;
 
 /// How long to retry a request while the server restarts.
@@ -271,7 +271,7 @@ impl Answer {
 
     /// Converts a response whose status isn't 2xx to an error.
     fn into_error(self) -> ClientError {
-        if let Ok(problem) = serde_json::from_slice::<ApiProblem>(&self.body) {
+        if let Ok(problem) = serde_json::from_slice::<stint_import::Rejection>(&self.body) {
             let key_needed = self.anonymous && self.status == StatusCode::UNAUTHORIZED;
             let problem = Box::new(problem);
             return if key_needed { ClientError::KeyNeeded(problem) } else { ClientError::Refused(problem) };

@@ -16,6 +16,7 @@ mod results;
 mod rows;
 mod state;
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::process::ExitCode;
@@ -27,7 +28,7 @@ use plan::Plan;
 use results::Results;
 use rows::Rows;
 use state::State;
-use stint_import::{Layout, Reader, Record, Row, Summary};
+use stint_import::{Layout, Outcome, Reader, Record, Row, Summary};
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::{OsEntropy, random_128};
 use tokio::signal::unix::{SignalKind, signal};
@@ -56,6 +57,8 @@ struct Import {
     layout: Layout,
     /// How many rows will get a result. `None` for a stream.
     total: Option<u64>,
+    /// See [`DryRun::final_outcomes`].
+    final_outcomes: HashMap<u64, Outcome>,
 }
 
 /// Returns when the process receives SIGINT or SIGTERM.
@@ -124,25 +127,18 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     let saved = state_path.as_deref().and_then(State::peek);
     let is_of_earlier_release = saved.as_ref().is_some_and(State::is_of_earlier_release);
     let args = &mut args.clone();
-    let mut plan = Plan::make(args, &mut input, &client, saved.as_ref(), console).await?;
-    while let Some(preview) = plan.in_doubt() {
-        let answered = doubts::settle(preview, args, console).await?;
-        match Plan::make(&answered, &mut input, &client, saved.as_ref(), console).await {
-            Ok(next) => (plan, *args) = (next, answered),
-            // The user can give another answer.
-            Err(error) => {
-                console.show_progress("");
-                console.note(format_args!("that doesn't work: {error:#}"));
-            }
-        }
-    }
-    if args.dry_run || args.update && saved.is_none() {
+    let plan = agree_on_plan(args, &mut input, &client, saved.as_ref(), console).await?;
+    let mut final_outcomes = HashMap::new();
+    if args.dry_run || args.update {
         let dry_run = DryRun::of(&input, &plan.options, args, &client, console).await?;
         if args.dry_run {
             return dry_run.show(console).map(Begun::DryRun);
         }
-        dry_run.confirm_hosts(args, console).await?;
-        dry_run.confirm_returns(console).await?;
+        if saved.is_none() {
+            dry_run.confirm_hosts(args, console).await?;
+            dry_run.confirm_returns(console).await?;
+        }
+        final_outcomes = dry_run.final_outcomes;
     }
     let hosts = plan.hosts.clone();
     let (options, total) = plan.approve(console);
@@ -175,8 +171,32 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     let mut state = earlier.unwrap_or(new);
     state.hosts = hosts;
     let rows = Rows::read(reader, state.offset)?;
-    let import = Import { client, state, state_path, results, resumed, is_of_earlier_release, layout, total };
+    let import =
+        Import { client, state, state_path, results, resumed, is_of_earlier_release, layout, total, final_outcomes };
     Ok(Begun::Import(Box::new((import, rows))))
+}
+
+/// Makes a plan, and asks the user until no doubt is left. The answers are added to `args`.
+async fn agree_on_plan(
+    args: &mut ImportArgs,
+    input: &mut Input,
+    client: &ApiClient,
+    saved: Option<&State>,
+    console: &mut Console<'_>,
+) -> anyhow::Result<Plan> {
+    let mut plan = Plan::make(args, input, client, saved, console).await?;
+    while let Some(preview) = plan.in_doubt() {
+        let answered = doubts::settle(preview, args, console).await?;
+        match Plan::make(&answered, input, client, saved, console).await {
+            Ok(next) => (plan, *args) = (next, answered),
+            // The user can give another answer.
+            Err(error) => {
+                console.show_progress("");
+                console.note(format_args!("that doesn't work: {error:#}"));
+            }
+        }
+    }
+    Ok(plan)
 }
 
 impl Import {
@@ -205,9 +225,13 @@ impl Import {
     /// processed, and belong into the next request.
     async fn create(&mut self, rows: &[Row]) -> anyhow::Result<usize> {
         let nothing = Record::default();
-        let holds_place = |row: &Row| self.is_of_earlier_release && earlier::has_sent(row, &self.layout);
-        let sent: Vec<Option<&Record>> =
-            rows.iter().map(|row| row.link.iter().flatten().next().or(holds_place(row).then_some(&nothing))).collect();
+        // An empty request holds a row's place, because the idempotency keys of later rows depend on their index.
+        let sent = rows.iter().map(|row| match &row.link {
+            Ok(Some(_)) if self.final_outcomes.contains_key(&row.line) => Some(&nothing),
+            Ok(Some(link)) => Some(link),
+            _ => (self.is_of_earlier_release && earlier::has_sent(row, &self.layout)).then_some(&nothing),
+        });
+        let sent: Vec<Option<&Record>> = sent.collect();
         let links: Vec<_> = sent.iter().copied().flatten().collect();
         let mut results = Vec::new();
         let idempotency_key = format!("import-{}-{}", self.state.import_id, rows[0].line);
@@ -225,7 +249,8 @@ impl Import {
             };
             outcomes.push(match &row.link {
                 Err(refusal) => Some(refusal.clone().into()),
-                Ok(link) => result.filter(|_| link.is_some()).map(|result| row.outcome(result)),
+                Ok(None) => None,
+                Ok(Some(_)) => self.final_outcomes.remove(&row.line).or_else(|| result.map(|it| row.outcome(it))),
             });
         }
         let finished = outcomes.len();

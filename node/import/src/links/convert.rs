@@ -206,7 +206,7 @@ impl Converter {
             Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
             Field::Clicks | Field::Visits | Field::MaxVisits => self.number(draft, column, cell)?,
             Field::Password => draft.password(cell, &column.name),
-            Field::Disabled => match Disabled::from_stored(&unquote(text)) {
+            Field::Disabled => match stored_disabled(text) {
                 Some(disabled) => draft.disable(if disabled.is_legal() { 451 } else { 410 }, disabled.reason()),
                 None if self.has_happened(cell, column)? => draft.disable(410, None),
                 None => {}
@@ -344,6 +344,11 @@ impl Converter {
         }
         Ok(requests)
     }
+}
+
+/// The status and the reason in a cell of "Save as CSV". pandas writes the numbers of a column with gaps as `410.0`.
+fn stored_disabled(text: &str) -> Option<Disabled> {
+    Disabled::from_stored(&unquote(text)).or_else(|| Disabled::from_stored(text.trim().trim_end_matches(".0")))
 }
 
 /// Notes on how the link will behave differently in Stint than in the shortener that exported it.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use stint_model::domain::target_url::TargetUrl;
 
 use super::row::Route;
-use crate::address::{decode, host_and_path, host_in};
+use crate::address::{decode, host_and_path};
 use crate::plan::columns::Names;
 use crate::refusal::{Refusal, Remedy};
 
@@ -29,6 +29,9 @@ pub struct Domains {
     /// Maps each additional host, such as `www.example.com`, to the domain that it belongs to.
     #[serde(default)]
     pub other_hosts: BTreeMap<String, String>,
+    /// The beginning of each further domain's short URLs, such as `http://go.example:8080`, by its host.
+    #[serde(default)]
+    pub urls: BTreeMap<String, String>,
     /// The domain for names with no host or an unregistered host. `None` means the first domain.
     pub default: Option<String>,
 }
@@ -73,19 +76,31 @@ impl Domains {
         if !is_web && port != public.authority()?.1 {
             return None;
         }
-        let (domain, path) = (Some(host).filter(|host| self.first.as_ref() != Some(host)), url.path());
-        let base = if domain.is_some() { String::new() } else { public.path() };
-        let name = path.strip_prefix(base.trim_end_matches('/')).filter(|it| it.is_empty() || it.starts_with('/'))?;
-        Some((domain.map(|host| self.domain_of(&host).to_owned()), decode(name.trim_matches('/')).into_owned()))
+        let name = decode(self.own_name(&host, url.path().trim_matches('/'))?).into_owned();
+        Some(((self.first.as_ref() != Some(&host)).then(|| self.domain_of(&host).to_owned()), name))
     }
 
     /// The name in a short URL on one of the server's hosts: its whole path, without the path of the public URL.
+    /// `None` for other hosts, and for a path outside that of the public URL.
     pub(super) fn own_name<'a>(&self, host: &str, path: &'a str) -> Option<&'a str> {
-        let host = host_in(host).filter(|host| self.has(host))?;
-        match self.public_url.as_deref().filter(|_| self.first == Some(host)).map(|url| host_and_path(url).1) {
-            None | Some("") => Some(path),
+        let public_url = self.public_url.as_deref().filter(|_| self.first.as_deref() == Some(host));
+        match public_url.map(|url| host_and_path(url).1) {
+            None | Some("") => self.has(host).then_some(path),
+            Some(base) if path == base => Some(""),
             Some(base) => path.strip_prefix(base)?.strip_prefix('/'),
         }
+    }
+
+    /// The short URL of a name, as the server writes it. The first domain is `None`.
+    pub(super) fn short_url(&self, domain: Option<&str>, name: &str) -> String {
+        let Some(host) = domain else { return format!("{}/{name}", self.public_url.as_deref().unwrap_or_default()) };
+        let start = self.urls.get(host).cloned().unwrap_or_else(|| format!("https://{host}"));
+        format!("{}/{name}", start.replace(host, &idna::domain_to_unicode(host).0))
+    }
+
+    /// Whether the column `domain` names a short domain that gets none of the row's names.
+    pub(super) fn is_ignored(&self, stated: &str, placed: &Placed) -> bool {
+        self.has(stated) && placed.routes.iter().all(|route| self.domain_of(&route.to) != self.domain_of(stated))
     }
 
     fn domain_of<'a>(&'a self, host: &'a str) -> &'a str {

@@ -68,7 +68,8 @@ impl EffectKind {
 impl Effect {
     pub(super) fn new(row: &Row, request: &Record, answer: &Answer) -> Self {
         let Change { changed, was_deleted, kept, .. } = &answer.change;
-        let is_new = answer.status == 201 || answer.code.is_empty();
+        let lacks_name = row.pointer.is_some() && row.shares_link && answer.problem.is_some();
+        let is_new = (answer.status == 201 || answer.code.is_empty()) && !lacks_name;
         let adds_name = row.pointer.as_ref().filter(|_| row.shares_link && (is_new || !changed.is_empty()));
         let kind = match () {
             () if adds_name.is_some() => EffectKind::Named,
@@ -107,6 +108,8 @@ impl Effect {
         let was_erased = self.change.differences.iter().any(|it| it.field == "url" && it.old == "");
         if was_erased && self.kind == EffectKind::Returned {
             "was deleted for good, and comes back without any password or limit that it had"
+        } else if self.short_url.is_empty() {
+            "new (unless a link of the team can be reused)"
         } else {
             self.kind.words()
         }

@@ -23,6 +23,34 @@ pub(super) struct NameReader {
     folders_differ: bool,
 }
 
+/// A short URL in a cell.
+struct ShortUrl<'a> {
+    text: &'a str,
+    host: Option<String>,
+    path: Cow<'a, str>,
+    /// The name that the URL has on this server. `None` if it leads elsewhere.
+    own_name: Option<String>,
+}
+
+impl<'a> ShortUrl<'a> {
+    /// `None` if the text is a bare name.
+    fn read(text: &'a str, field: Field, domains: &Domains) -> Option<Self> {
+        let (authority, path) = host_and_path(text);
+        if !(field == Field::ShortUrl
+            || text.contains("://")
+            || authority.is_some_and(is_shortener) && !path.is_empty())
+        {
+            return None;
+        }
+        let (host, path) = (authority.and_then(host_in), decode(path));
+        let own_name = match &host {
+            Some(host) => domains.own_name(host, &path),
+            None => authority.is_none().then_some(&*path),
+        };
+        Some(Self { text, own_name: own_name.map(str::to_owned), host, path })
+    }
+}
+
 impl NameReader {
     /// Whether there were several short URLs, and all had the same folder (path prefix), such as `go/`.
     pub(super) fn have_one_folder(&self) -> bool {
@@ -55,15 +83,18 @@ impl NameReader {
             let several = if has_several { list(cell, &[',', '|', ';', '\n']) } else { Vec::new() };
             let one = Some(cell).filter(|cell| !has_several && !cell.is_empty());
             for text in several.iter().map(String::as_str).chain(one) {
-                let is_url = is_url(text, column.field);
-                let exact = is_url.then(|| exact_name(text, mapping.product, &names, options)).flatten();
-                let found = match &exact {
-                    Some(name) => check(name).map(|name| vec![name]),
-                    None => self.names_in(text, column.field, mapping.product, &names, options, notes),
+                let url = ShortUrl::read(text, column.field, &options.domains);
+                let exact = url.as_ref().and_then(|url| exact_name(url, mapping.product, &names, options));
+                let found = match (exact, &url) {
+                    (Some(name), _) => check(name).map(|name| vec![name]),
+                    (None, Some(url)) => self.names_in(url, mapping.product, &names, options, notes),
+                    (None, None) => bare_names(text, column.field, mapping.product, options, notes),
                 };
-                let (host, path) = host_and_path(text);
-                let host = host.filter(|_| is_url).and_then(host_in);
-                printed.extend(host.clone().map(|host| (host, decode(path).into_owned())));
+                let host = url.as_ref().and_then(|url| url.host.clone());
+                if let Some((host, url)) = host.as_ref().zip(url.as_ref()) {
+                    printed.push((host.clone(), url.path.to_string()));
+                    notes.extend((url.own_name.is_none() && options.domains.has(host)).then_some(Note::OutsideBase));
+                }
                 for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
                     let found = Found { column: at, name, host: host.clone(), may_repeat: is_drawn };
                     add(&mut names, found, exact.is_some(), mapping, &options.domains);
@@ -71,7 +102,9 @@ impl NameReader {
             }
         }
         add_secret_key(mapping, cells, &mut names, notes)?;
-        let placed = options.domains.place(stated_host(mapping, cells, options)?.as_deref(), names)?;
+        let stated = stated_host(mapping, cells, options)?;
+        let placed = options.domains.place(stated.as_deref(), names)?;
+        notes.extend(stated.filter(|host| options.domains.is_ignored(host, &placed)).map(|_| Note::DomainIgnored));
         for (at, name) in placed.groups.iter().filter(|group| group.domain.is_none()).flat_map(|group| &group.names) {
             check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
         }
@@ -88,41 +121,22 @@ impl NameReader {
 
     fn names_in(
         &mut self,
-        text: &str,
-        field: Field,
+        url: &ShortUrl<'_>,
         product: Option<Product>,
         known: &[Found],
         options: &Options,
         notes: &mut Vec<Note>,
     ) -> Result<Vec<String>, Refusal> {
-        let (host, path) = host_and_path(text);
-        let is_url = is_url(text, field);
-        let path = decode(if is_url { path } else { text.trim_matches('/') });
-        if path.is_empty() {
-            let cause = format!("{} is the shortener's front page, and has no name that a link can have", quote(text));
-            return Err(Refusal::new(422, "invalid-alias", cause));
-        }
-        if !is_url {
-            // pandas writes the numbers of a column with gaps as `4711.0`. But `2.0` can be a version.
-            let is_number = |text: &&str| {
-                text.parse::<u64>().is_ok()
-                    && product != Some(Product::Stint)
-                    && !(options.update && field == Field::FormerCodes)
-            };
-            if let Some(number) = path.strip_suffix(".0").filter(is_number)
-                && (number.len() > 2 || options.may_restore)
-            {
-                notes.push(Note::WholeNumber);
-                return Some(&*path).filter(|_| number.len() <= 2).into_iter().chain([number]).map(check).collect();
-            }
-            return Ok(vec![check(&path)?]);
-        }
         let same: Vec<String> =
-            known.iter().map(|known| known.name.clone()).filter(|name| ends_with_name(&path, name)).collect();
-        if !same.is_empty() && host.is_none_or(|host| !is_shortener(host)) {
+            known.iter().map(|known| &known.name).filter(|name| ends_with_name(&url.path, name)).cloned().collect();
+        if !same.is_empty() && url.host.as_deref().is_none_or(|host| !is_shortener(host)) {
             return Ok(same);
         }
-        let (folder, last) = path.rsplit_once('/').unwrap_or(("", &path));
+        let path = url.own_name.as_deref().unwrap_or(&url.path);
+        if path.is_empty() {
+            return Err(front_page(url.text));
+        }
+        let (folder, last) = path.rsplit_once('/').unwrap_or(("", path));
         let choice = options.folder.unwrap_or_else(|| match product {
             // The folder can be the path of another deployment, or a part of a name that somebody has typed.
             Some(Product::Stint) if options.update => Folder::Both,
@@ -140,14 +154,15 @@ impl NameReader {
         match choice {
             Folder::Both if !folder.is_empty() => {
                 notes.push(Note::BothFolders);
-                let mut both: Vec<_> = [check(last)?].into_iter().chain(check_on(None, &path).ok()).collect();
+                let mut both: Vec<_> =
+                    [check(last)?].into_iter().chain(check_on(None, path).and_then(|()| check(path)).ok()).collect();
                 // An update overwrites the link with the first name, and the name without the folder is only a guess.
                 if options.update {
                     both.reverse();
                 }
                 Ok(both)
             }
-            Folder::Keep | Folder::Both => Ok(vec![check(&path)?]),
+            Folder::Keep | Folder::Both => Ok(vec![check(path)?]),
             Folder::Drop => Ok(vec![check(last)?]),
         }
     }
@@ -155,19 +170,53 @@ impl NameReader {
 
 /// The name in a short URL, if no folder needs to be guessed: in an update and in Stint's own table, a short URL of
 /// this server means its whole path.
-fn exact_name(short_url: &str, product: Option<Product>, known: &[Found], options: &Options) -> Option<String> {
+fn exact_name<'a>(
+    url: &'a ShortUrl<'_>,
+    product: Option<Product>,
+    known: &[Found],
+    options: &Options,
+) -> Option<&'a str> {
     if options.folder.is_some() || !(options.update || product == Some(Product::Stint)) {
         return None;
     }
-    let (host, path) = host_and_path(short_url);
-    let path = decode(path);
     // The export of another shortener on this host shows which part of the path was that shortener's folder.
     let is_folder_known = match product {
         None | Some(Product::Stint) => false,
-        Some(other) => other == Product::Yourls || known.iter().any(|it| ends_with_name(&path, &it.name)),
+        Some(other) => other == Product::Yourls || known.iter().any(|it| ends_with_name(&url.path, &it.name)),
     };
-    let name = host.map_or(Some(&*path), |host| options.domains.own_name(host, &path))?;
-    (!is_folder_known && !name.is_empty()).then(|| name.to_owned())
+    url.own_name.as_deref().filter(|name| !is_folder_known && !name.is_empty())
+}
+
+/// The names for a text that is no URL.
+fn bare_names(
+    text: &str,
+    field: Field,
+    product: Option<Product>,
+    options: &Options,
+    notes: &mut Vec<Note>,
+) -> Result<Vec<String>, Refusal> {
+    let name = decode(text.trim_matches('/'));
+    if name.is_empty() {
+        return Err(front_page(text));
+    }
+    // pandas writes the numbers of a column with gaps as `4711.0`. But `2.0` can be a version.
+    let is_number = |text: &&str| {
+        text.parse::<u64>().is_ok()
+            && product != Some(Product::Stint)
+            && !(options.update && field == Field::FormerCodes)
+    };
+    if let Some(number) = name.strip_suffix(".0").filter(is_number)
+        && (number.len() > 2 || options.may_restore)
+    {
+        notes.push(Note::WholeNumber);
+        return Some(&*name).filter(|_| number.len() <= 2).into_iter().chain([number]).map(check).collect();
+    }
+    Ok(vec![check(&name)?])
+}
+
+fn front_page(text: &str) -> Refusal {
+    let cause = format!("{} is the shortener's front page, and has no name that a link can have", quote(text));
+    Refusal::new(422, "invalid-alias", cause)
 }
 
 fn ends_with_name(path: &str, name: &str) -> bool {
@@ -189,11 +238,6 @@ fn add(names: &mut Vec<Found>, new: Found, is_exact: bool, mapping: &Mapping, do
     if !is_repeat {
         names.insert(if comes_first { 0 } else { names.len() }, new);
     }
-}
-
-fn is_url(text: &str, field: Field) -> bool {
-    let (host, path) = host_and_path(text);
-    field == Field::ShortUrl || text.contains("://") || host.is_some_and(is_shortener) && !path.is_empty()
 }
 
 /// Polr's secret links work only as `name/secret`.
@@ -252,9 +296,9 @@ fn check(name: &str) -> Result<String, Refusal> {
 }
 
 /// Checks a name. Only the server knows which names are reserved on a further domain.
-pub(super) fn check_on(domain: Option<&str>, name: &str) -> Result<String, Refusal> {
-    if domain.is_none() {
-        name.parse::<Alias>().map_err(|error| Refusal::of_name(name, error))?;
+pub(super) fn check_on(domain: Option<&str>, name: &str) -> Result<(), Refusal> {
+    match name.parse::<Alias>() {
+        Err(AliasError::Reserved) if domain.is_some() => Ok(()),
+        parsed => parsed.map(drop).map_err(|error| Refusal::of_name(name, error)),
     }
-    check(name)
 }

@@ -70,6 +70,10 @@ pub enum Note {
     HistoryStays,
     /// The row has UTM parameters, but no target to add them to.
     CampaignWithoutTarget,
+    /// The short URL is on the public URL's host, but not below its path.
+    OutsideBase,
+    /// The column `domain` and the short URL name different short domains.
+    DomainIgnored,
 }
 
 impl Note {
@@ -150,6 +154,12 @@ impl fmt::Display for Note {
                 f.write_str("the link exists, so the row's clicks, visits and creation date are ignored")
             }
             Self::CampaignWithoutTarget => f.write_str("without a column of targets, the UTM columns are ignored"),
+            Self::OutsideBase => {
+                f.write_str("the short URL lacks the path of Stint's public URL, so that path is added")
+            }
+            Self::DomainIgnored => {
+                f.write_str("the cell `domain` is ignored, because the short URL has another domain")
+            }
             Self::BothFolders => {
                 f.write_str("all short URLs have the same folder, so each name works with and without it")
             }

@@ -25,9 +25,8 @@ pub struct Answer {
     pub problem: Option<Rejection>,
 }
 
-/// The server's error for one request.
+/// The server's error for one request, as in a response of the type `application/problem+json`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
 pub struct Rejection {
     pub status: u16,
     #[serde(rename = "type")]
@@ -59,6 +58,8 @@ pub struct Outcome {
     pub result: Result<Made, Refusal>,
     /// In an update: what happens to each link of the row. A row has several if its names are on several domains.
     pub effects: Vec<Effect>,
+    /// Whether an earlier row makes the same change, by another name of the link.
+    pub(super) is_repeat: bool,
 }
 
 /// The link of a row.
@@ -81,11 +82,23 @@ impl Outcome {
     pub const fn has_link(&self) -> bool {
         matches!(self.result, Ok(_) | Err(Refusal { link_exists: true, .. }))
     }
+
+    /// Whether the row's requests that haven't been sent yet are still needed.
+    pub const fn needs_requests(&self) -> bool {
+        self.has_link() && !self.is_repeat
+    }
+
+    /// Whether this outcome of a dry run stands, so that the update must not send the row. The server would answer it
+    /// differently, depending on which of two rows for one link it applies first.
+    pub fn is_final(&self) -> bool {
+        self.is_repeat
+            || self.effects.is_empty() && matches!(self.result, Err(Refusal { status: 409, link_exists: false, .. }))
+    }
 }
 
 impl From<Refusal> for Outcome {
     fn from(refusal: Refusal) -> Self {
-        Self { result: Err(refusal), effects: Vec::new() }
+        Self { result: Err(refusal), effects: Vec::new(), is_repeat: false }
     }
 }
 
@@ -95,7 +108,7 @@ impl Row {
         let effects = Vec::from_iter(self.requests().next().and_then(|request| self.effect(request, &answer)));
         let Answer { status, mut code, mut short_url, problem, change: _ } = answer;
         if let Some(problem) = problem {
-            return Outcome { result: Err(self.refusal(&problem, !code.is_empty())), effects };
+            return Outcome { result: Err(self.refusal(&problem, !code.is_empty())), effects, is_repeat: false };
         }
         // A row that only adds a name to another row's link reports that name as its code.
         if let Some((name, base)) =
@@ -103,7 +116,7 @@ impl Row {
         {
             (code, short_url) = (name.to_owned(), format!("{base}{name}"));
         }
-        Outcome { result: Ok(Made { is_new: status != 200, code, short_url }), effects }
+        Outcome { result: Ok(Made { is_new: status != 200, code, short_url }), effects, is_repeat: false }
     }
 
     /// Adds the server's answer to one of the row's [`siblings`](Self::siblings).
@@ -136,6 +149,9 @@ impl Row {
             (_, Some(why)) if *status == 404 => {
                 let short_url = request.map(|request| self.short_url(request)).unwrap_or_default();
                 format!("`{short_url}`: {detail}, and the row can't create it: {why}")
+            }
+            _ if self.is_update && field.as_deref().is_some_and(|field| field.starts_with("mode")) => {
+                format!("the server is of a release that can't apply this row; upgrade it ({detail})")
             }
             _ => detail.clone(),
         };

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use stint_model::domain::target_url::TargetUrl;
 
+use super::claims::Claims;
 use super::convert::Converter;
-use super::forecast::Forecast;
+use super::domains::Domains;
 use super::notes::Note;
 use super::objects::Objects;
 use super::options::Options;
@@ -25,8 +26,8 @@ pub struct Reader {
     has_failed: bool,
     unit: &'static str,
     /// In an update, the names of the rows so far.
-    earlier_rows: Option<Forecast>,
-    public_url: Option<Arc<str>>,
+    earlier_rows: Option<Claims>,
+    domains: Arc<Domains>,
 }
 
 impl Reader {
@@ -42,8 +43,8 @@ impl Reader {
         }
         Ok(Self {
             unit: input.records.describe().unit,
-            earlier_rows: options.update.then(|| Forecast::new(options)),
-            public_url: options.domains.public_url.as_deref().map(Into::into),
+            earlier_rows: options.update.then(Claims::default),
+            domains: Arc::new(options.domains.clone()),
             input,
             objects,
             has_failed: false,
@@ -117,7 +118,7 @@ impl Iterator for Reader {
             let mut row = self.objects.converter.options.chains.apply(row);
             if let Some(earlier) = &mut self.earlier_rows {
                 row.is_update = true;
-                row.public_url.clone_from(&self.public_url);
+                row.domains = Some(Arc::clone(&self.domains));
                 earlier.guard_earlier_rows(&mut row, self.unit);
             }
             if let Err(refusal) = &row.link {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::domains::Domains;
 use super::notes::Note;
 use crate::field::Field;
 use crate::plan::columns::Mapping;
@@ -34,8 +35,8 @@ pub struct Row {
     /// Whether an earlier row of the input has the same link, because one points at the other.
     pub(super) shares_link: bool,
     pub(super) is_update: bool,
-    /// In an update: the server's public URL, to name links that don't exist yet.
-    pub(super) public_url: Option<Arc<str>>,
+    /// In an update: the server's domains, to name links that don't exist yet.
+    pub(super) domains: Option<Arc<Domains>>,
     /// Why the row can only change a live link, for example because it has no target.
     pub(super) why_no_new_link: Option<String>,
 }
@@ -82,7 +83,7 @@ impl Row {
             pointer: None,
             shares_link: false,
             is_update: false,
-            public_url: None,
+            domains: None,
             why_no_new_link: None,
         }
     }
@@ -129,12 +130,8 @@ impl Row {
 
     /// The short URL that one of the row's requests asks for. Empty if the request has no name.
     pub(super) fn short_url(&self, request: &Record) -> String {
-        let public_url = self.public_url.as_deref().unwrap_or_default();
-        match (request.text("alias"), request.text("domain")) {
-            (None, _) => String::new(),
-            (Some(name), None) => format!("{public_url}/{name}"),
-            (Some(name), Some(host)) => format!("https://{}/{name}", idna::domain_to_unicode(host).0),
-        }
+        let named = self.domains.as_ref().zip(request.text("alias"));
+        named.map(|(domains, name)| domains.short_url(request.text("domain"), name)).unwrap_or_default()
     }
 
     pub(super) fn column_of(&self, field: &str) -> Option<String> {

@@ -1,6 +1,6 @@
 //! What an input was recognised as, and what became of its rows. A preview and a real import end with the same summary.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -68,6 +68,9 @@ pub struct Summary {
     unlisted: u64,
     #[serde(default)]
     pub links: LinkCounts,
+    /// The short URLs of links that were counted for a row that points at them, until their own rows come.
+    #[serde(default)]
+    counted_early: BTreeSet<String>,
     /// The hosts that aren't short domains, and whose rows change links on the domain that stands in for them.
     #[serde(skip)]
     guessed_routes: Vec<Route>,
@@ -99,6 +102,9 @@ pub struct LinkCounts {
     /// The deleted links that come back.
     pub returned: u64,
     pub unchanged: u64,
+    /// The refused rows that change no link.
+    #[serde(default)]
+    pub refused: u64,
 }
 
 impl Layout {
@@ -137,15 +143,30 @@ impl Summary {
         Self { is_unabridged: true, ..Self::default() }
     }
 
-    fn add_effect(&mut self, row: &Row, effect: &Effect) {
-        let LinkCounts { new, changed, returned, unchanged } = &mut self.links;
-        match effect.kind {
-            EffectKind::Returned => *returned += 1,
-            EffectKind::Changed => *changed += 1,
-            EffectKind::New => *new += 1,
-            EffectKind::Unchanged if !row.shares_link => *unchanged += 1,
-            EffectKind::Unchanged | EffectKind::Named => {}
+    /// Counts the links of a row of an update. A link counts once, even if other rows point at it.
+    fn count_links(&mut self, row: &Row, outcome: &Outcome) {
+        let LinkCounts { new, changed, returned, unchanged, refused } = &mut self.links;
+        if outcome.result.is_err() && outcome.effects.iter().all(|effect| effect.kind == EffectKind::Unchanged) {
+            *refused += 1;
+            return;
         }
+        for Effect { kind, short_url, .. } in &outcome.effects {
+            let count = match kind {
+                EffectKind::Returned => &mut *returned,
+                EffectKind::Changed => &mut *changed,
+                EffectKind::New => &mut *new,
+                EffectKind::Unchanged if row.pointer.is_none() && !outcome.is_repeat => &mut *unchanged,
+                EffectKind::Unchanged | EffectKind::Named => continue,
+            };
+            let is_first = match row.pointer {
+                Some(_) => self.counted_early.insert(short_url.clone()),
+                None => !self.counted_early.remove(short_url),
+            };
+            *count += u64::from(is_first);
+        }
+    }
+
+    fn add_effect(&mut self, row: &Row, effect: &Effect) {
         for route in row.routes.iter().filter(|route| effect.kind.is_change() && route.is_move()) {
             if self.guessed_routes.len() < HOSTS && !self.guessed_routes.contains(route) {
                 self.guessed_routes.push(route.clone());
@@ -167,6 +188,9 @@ impl Summary {
     /// Counts a row. A skipped one has no outcome.
     pub fn add(&mut self, row: &Row, outcome: Option<&Outcome>) {
         let effects = outcome.map_or(&[][..], |outcome| &outcome.effects);
+        if let Some(outcome) = outcome.filter(|_| row.is_update) {
+            self.count_links(row, outcome);
+        }
         for effect in effects {
             self.add_effect(row, effect);
         }
@@ -284,9 +308,8 @@ impl Summary {
         }
         lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
         if self.links != LinkCounts::default() {
-            let LinkCounts { new, changed, returned, unchanged } = self.links;
+            let LinkCounts { new, changed, returned, unchanged, refused } = self.links;
             let returned = if returned == 0 { String::new() } else { format!(" {returned} brought back,") };
-            let refused = self.refused - self.incomplete;
             lines.push(format!(
                 "links: {new} new, {changed} changed,{returned} {unchanged} unchanged, {refused} refused"
             ));

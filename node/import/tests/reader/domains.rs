@@ -13,6 +13,7 @@ pub(super) fn with_domains(default: Option<&str>) -> Options {
         closed: ["theirs.test".into()].into(),
         other_hosts: [("www.go.test".into(), "go.test".into())].into(),
         default: default.map(Into::into),
+        ..Domains::default()
     };
     Options { domains, finds_duplicates: true, keep_codes: true, ..options() }
 }

@@ -52,7 +52,10 @@ fn a_link_that_lacks_a_further_name_differs_from_a_refused_one() {
     let file = format!("url,alias,short_url\n{URL},first,s.test/second\n");
     let row = Reader::open(Cursor::new(file), &options()).unwrap().next().unwrap().unwrap();
     let taken = |name: &str| {
-        let problem = json!({ "status": 409, "field": "alias", "detail": format!("`{name}` belongs to another link") });
+        let problem = json!({
+            "type": "/docs/problems/alias-taken", "title": "Taken", "status": 409, "field": "alias",
+            "detail": format!("`{name}` belongs to another link"),
+        });
         row.outcome(serde_json::from_value(json!({ "status": 409, "problem": problem })).unwrap())
     };
     let mut summary = Summary::default();

@@ -205,6 +205,12 @@ impl ShortDomain {
         NameSet { domain, older_than: other.inherits_names.then_some(other.number) }
     }
 
+    /// The number of the newest host that inherits names of the first domain. It inherits all that older hosts do.
+    pub fn newest_heir(&self) -> Option<DomainId> {
+        let others = self.other_hosts.iter().filter(|other| other.inherits_names).map(|other| other.number);
+        others.chain(self.names().older_than).max()
+    }
+
     /// The other host with this name, which is in lower case and Punycode.
     pub fn other_host(&self, host: &str) -> Option<&OtherHost> {
         self.other_hosts.iter().find(|other| other.host == host)

@@ -74,8 +74,11 @@ impl Reading {
 
     /// The create requests of the rows that can get a link, each with the index of its row.
     pub(super) fn requests(&self) -> Vec<(usize, &Record)> {
-        let accepted =
-            self.rows.iter().enumerate().filter(|(at, _)| self.outcomes[*at].as_ref().is_some_and(Outcome::has_link));
+        let accepted = self
+            .rows
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| self.outcomes[*at].as_ref().is_some_and(Outcome::needs_requests));
         accepted.filter_map(|(at, row)| Some((at, row.link.as_ref().ok()?.as_ref()?))).collect()
     }
 

@@ -116,7 +116,7 @@ async fn create_siblings(
     // Each link's number is part of its idempotency key, so the number must not depend on which other rows succeeded.
     let mut siblings = Vec::new();
     for (index, row) in
-        rows.iter().enumerate().filter(|(index, _)| outcomes[*index].as_ref().is_some_and(Outcome::has_link))
+        rows.iter().enumerate().filter(|(index, _)| outcomes[*index].as_ref().is_some_and(Outcome::needs_requests))
     {
         siblings.extend(row.siblings.iter().enumerate().map(|(at, link)| (at * MAX_ROWS + index, link)));
     }
@@ -135,6 +135,11 @@ impl ResultsPage {
 
     const fn existed(&self) -> u64 {
         self.summary.reused - self.summary.further_names
+    }
+
+    /// How many rows of an update are refused for good, and change nothing.
+    fn refused_links(&self) -> u64 {
+        self.summary.links.refused.saturating_sub(self.summary.refused - self.refused())
     }
 
     /// How many rows are refused for good.

@@ -84,10 +84,9 @@ impl CreateLinks {
 
     /// Refuses a new alias if an additional host of `domain` already serves a link of the first domain under that name.
     pub(super) async fn refuse_inherited(&self, domain: DomainId, names: &[&Alias]) -> Result<(), CreateError> {
-        let newest_heir = self.domains.by_id(domain).and_then(|domain| {
-            domain.other_hosts.iter().filter(|other| other.inherits_names).map(|other| other.number).max()
-        });
-        let Some(host) = newest_heir else { return Ok(()) };
+        // The store checks the names that the main host inherits.
+        let newest_heir = self.domains.by_id(domain).and_then(|domain| domain.newest_heir());
+        let Some(host) = newest_heir.filter(|host| *host != domain) else { return Ok(()) };
         for &name in names {
             if self.resolve.inherited_link(Some(host), name.as_str()).await?.is_some()
                 && self.resolve.find_latest_on(Some(domain), name.as_str()).await?.is_none()

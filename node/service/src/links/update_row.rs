@@ -9,17 +9,15 @@ use serde_json::{Value, json};
 use stint_model::domain::access::Scope;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::history::FieldChange;
-use stint_model::domain::link::{Link, LinkContent, max_former_codes};
+use stint_model::domain::link::{Link, LinkContent, PROTECTION, max_former_codes};
 use stint_model::domain::permit::{Permit, WriteLinks};
+use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{Edit, Expected, LinkChange, Rename};
 
 use super::field_set::FieldSet;
 use super::{ChangeRequest, LinkError, ManageLinks, is_audited, is_own};
 use crate::create::{Author, CreateError, CreateRequest};
-
-/// The fields that keep some visitors from a link's target.
-const PROTECTION: [&str; 6] = ["valid_from", "expires_at", "max_visits", "password", "disabled", "rules"];
 
 /// How a row of a bulk request is applied. By default, it only creates a link.
 #[derive(Clone, Debug, Default)]
@@ -311,12 +309,54 @@ impl ManageLinks {
             return refused(CreateError::TooManyNames(max_former_codes(false)));
         }
         for name in names {
-            let found = self.find_for(row, name).await?;
-            if found.is_some_and(|other| other.key != link.key && (by.is_operator() || is_own(&other, by))) {
+            if self.is_seen_taken(row, name, Some(link), by).await? {
                 return refused(CreateError::AliasTaken(name.clone()));
             }
         }
         Ok(())
+    }
+
+    /// For a dry run of a row that finds no link: refuses it as its creation would, if one of its names is taken.
+    pub(crate) async fn foresee_taken_names(
+        &self,
+        row: &CreateRequest,
+        by: &Permit<WriteLinks>,
+    ) -> Result<(), LinkError> {
+        // On the first domain, `update_row` has looked for the alias already.
+        for name in all_names(row).into_iter().filter(|name| row.domain.is_some() || Some(*name) != row.alias.as_ref())
+        {
+            if self.is_seen_taken(row, name, None, by).await? {
+                let taken = CreateError::AliasTaken(name.clone());
+                return Err(if row.other_names.contains(name) {
+                    CreateError::OtherName(Box::new(taken))
+                } else {
+                    taken
+                }
+                .into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a link other than `own` answers to this name on a host of the row's domain, even by inheritance. Only
+    /// operators see other teams' links.
+    async fn is_seen_taken(
+        &self,
+        row: &CreateRequest,
+        name: &Alias,
+        own: Option<&Link>,
+        by: &Permit<WriteLinks>,
+    ) -> Result<bool, LinkError> {
+        let mut found = self.find_for(row, name).await?;
+        if let Some(domain) = row.domain.and_then(|id| self.create.domains.by_id(id)).filter(|_| found.is_none())
+            && let Some(host) = domain.newest_heir()
+            && let Some(key) =
+                self.resolve.key_in(NameSet { domain: Some(host), older_than: Some(host) }, name.as_str()).await?
+        {
+            found = self.store.find(key).await?;
+        }
+        let other = found.filter(|other| own.is_none_or(|own| own.key != other.key));
+        Ok(other.is_some_and(|other| by.is_operator() || is_own(&other, by)))
     }
 }
 

@@ -39,6 +39,7 @@ impl Hosts {
             let hosts = if takes_links(domain) { &mut domains.open } else { &mut domains.closed };
             hosts.insert(domain.text("host"));
             hosts.extend(other_hosts(domain));
+            domains.urls.insert(domain.text("host"), domain.text("url"));
             domains.other_hosts.extend(other_hosts(domain).into_iter().map(|other| (other, domain.text("host"))));
         }
         if let Some(host) = &domains.default {

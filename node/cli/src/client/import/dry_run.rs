@@ -1,10 +1,11 @@
 //! Finds out what an import would do, by sending its rows to the server as a dry run.
 
+use std::collections::HashMap;
 use std::process::ExitCode;
 
 use anyhow::{bail, ensure};
 use serde_json::json;
-use stint_import::{Answer, Forecast, Layout, Options, Reader, Record, Row, Summary};
+use stint_import::{Answer, Forecast, Layout, Options, Outcome, Reader, Record, Row, Summary};
 
 use super::input::{Input, on_thread};
 use super::request;
@@ -19,6 +20,8 @@ pub(super) struct DryRun {
     summary: Summary,
     /// Whether the server has checked the rows.
     is_checked: bool,
+    /// The outcomes of the rows that an update must not send, by row number.
+    pub(super) final_outcomes: HashMap<u64, Outcome>,
 }
 
 impl DryRun {
@@ -38,6 +41,7 @@ impl DryRun {
         let reader = on_thread(move || Reader::open(all, &options)).await??;
         let layout = reader.layout();
         let mut rows = Rows::read(reader, 0)?;
+        let mut final_outcomes = HashMap::new();
         loop {
             let mut next = rows.next_request(args.rows_per_request(), true).await?;
             let Some(first) = next.first() else { break };
@@ -48,11 +52,14 @@ impl DryRun {
             }
             let mut answers = if is_checked { ask_server(client, &next).await? } else { Vec::new() }.into_iter();
             for row in &next {
-                summary.add(row, forecast.of(row, layout.unit, &mut answers).as_ref());
+                let outcome = forecast.of(row, layout.unit, &mut answers);
+                summary.add(row, outcome.as_ref());
+                let is_kept = |outcome: &Outcome| !args.dry_run && row.link.is_ok() && outcome.is_final();
+                final_outcomes.extend(outcome.filter(is_kept).map(|outcome| (row.line, outcome)));
             }
         }
         console.show_progress("");
-        Ok(Self { layout: rows.last_layout().unwrap_or(layout), summary, is_checked })
+        Ok(Self { layout: rows.last_layout().unwrap_or(layout), summary, is_checked, final_outcomes })
     }
 
     /// Prints the result. The exit code is the one that the import would have.

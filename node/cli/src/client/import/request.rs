@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use serde_json::{Value, json};
 use stint_import::{Answer, Outcome, Record, Rejection, Row};
 
-use crate::client::error::{ApiProblem, ClientError};
+use crate::client::error::ClientError;
 use crate::client::http::{self, ApiClient, Call};
 
 /// Whether the API key may restore clicks and creation dates. It probes with a link that has clicks and an invalid
@@ -68,7 +68,9 @@ pub(super) async fn create_siblings(
     outcomes: &mut [Option<Outcome>],
 ) -> anyhow::Result<()> {
     let mut siblings = Vec::new();
-    for (at, row) in rows.iter().enumerate().filter(|(at, _)| outcomes[*at].as_ref().is_some_and(Outcome::has_link)) {
+    for (at, row) in
+        rows.iter().enumerate().filter(|(at, _)| outcomes[*at].as_ref().is_some_and(Outcome::needs_requests))
+    {
         siblings.extend(row.siblings.iter().map(|link| (at, link)));
     }
     let mut done = 0;
@@ -104,8 +106,7 @@ fn read_results(answer: http::Answer) -> Result<Vec<Answer>, ClientError> {
         if let Some(problem) = &result.problem
             && matches!(problem.status, 408 | 429 | 500..)
         {
-            let Rejection { status, kind, title, field, detail, request_id } = problem.clone();
-            return Err(ClientError::Refused(Box::new(ApiProblem { kind, title, status, detail, field, request_id })));
+            return Err(ClientError::Refused(Box::new(problem.clone())));
         }
     }
     Ok(results)

@@ -13,6 +13,7 @@ fn import(state_path: Option<&str>) -> Import {
     let invocation = Invocation::parse("stint links import x --jobs 3".split(' ')).unwrap();
     let Command::Links(LinksCommand::Import(args)) = invocation.command else { panic!("it is an import") };
     Import {
+        final_outcomes: HashMap::new(),
         client: ApiClient::new("http://a", None, Duration::ZERO).unwrap(),
         state: State::new([1; 16], "http://a", Identity::new(None, b""), "text", &args),
         state_path: state_path.map(PathBuf::from),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use serde_json::Value;
-use stint_model::domain::link::max_former_codes;
+use stint_model::domain::link::{PROTECTION, max_former_codes};
 use stint_model::domain::target_url::around_query;
 
 use super::search::{Budget, Pointer, Search};
@@ -15,9 +15,6 @@ use crate::links::options::Options;
 use crate::links::reader::Reader;
 use crate::record::Record;
 use crate::refusal::{ReadError, Refusal};
-
-/// The fields that keep some visitors from a link's target.
-const PROTECTION: [&str; 6] = ["password", "valid_from", "expires_at", "max_visits", "disabled", "rules"];
 
 /// Where a chain of redirects ends.
 #[derive(Clone)]
