@@ -8,18 +8,23 @@ use stint_model::domain::short_domain;
 
 /// The host in a text such as `Go.Example:8443` or `https://bücher.example/sale`, as the server spells it.
 pub fn host_in(text: &str) -> Option<String> {
-    let authority = text.split_once("://").map_or(text, |(_, rest)| rest).split(['/', '?', '#']).next()?;
+    let authority = after_scheme(text).unwrap_or(text).split(['/', '?', '#']).next()?;
     short_domain::host_in(authority).filter(|host| (1..=MAX_HOST_LENGTH).contains(&host.len()))
 }
 
 /// The host and the path of a short URL. It needs no scheme, and can be just a path.
 pub(crate) fn host_and_path(short_url: &str) -> (Option<&str>, &str) {
-    let (has_scheme, rest) = short_url.split_once("://").map_or((false, short_url), |(_, rest)| (true, rest));
+    let (has_scheme, rest) = after_scheme(short_url).map_or((false, short_url), |rest| (true, rest));
     let rest = rest.split(['?', '#']).next().unwrap_or_default();
     let (first, path) = rest.split_once('/').unwrap_or((rest, ""));
     let ends_like_host = |(_, last): (&str, &str)| last.len() > 1 && last.starts_with(char::is_alphabetic);
     let is_host = has_scheme || first.contains(':') || first.rsplit_once('.').is_some_and(ends_like_host);
     if is_host { (Some(first), path.trim_matches('/')) } else { (None, rest.trim_matches('/')) }
+}
+
+/// The text after the first `://`. Searching for a character is much faster than searching for a string.
+fn after_scheme(text: &str) -> Option<&str> {
+    text.match_indices(':').find_map(|(at, _)| text[at..].strip_prefix("://"))
 }
 
 pub(crate) fn decode(name: &str) -> Cow<'_, str> {

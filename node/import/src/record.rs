@@ -1,21 +1,28 @@
 //! A JSON object whose fields keep their order.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use indexmap::IndexMap;
 use serde::de::{Error, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 
 /// The fields of an object, in their order. Duplicate fields are refused, as by the server.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Record(IndexMap<String, Value>);
+///
+/// A link has few fields, so searching a list is faster than hashing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Record(Vec<(Cow<'static, str>, Value)>);
 
 impl Record {
     pub fn get(&self, name: &str) -> Option<&Value> {
-        self.0.get(name)
+        self.position(name).map(|at| &self.0[at].1)
+    }
+
+    fn position(&self, name: &str) -> Option<usize> {
+        self.names().position(|field| field == name)
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
@@ -63,33 +70,37 @@ impl Record {
     }
 
     pub fn take(&mut self, name: &str) -> Option<Value> {
-        self.0.shift_remove(name)
+        self.position(name).map(|at| self.0.remove(at).1)
     }
 
     /// Sets a field. A new one comes last.
-    pub fn set(&mut self, name: &str, value: impl Into<Value>) {
-        self.0.insert(name.to_owned(), value.into());
+    pub fn set(&mut self, name: impl Into<Cow<'static, str>>, value: impl Into<Value>) {
+        let name = name.into();
+        match self.position(&name) {
+            Some(at) => self.0[at].1 = value.into(),
+            None => self.0.push((name, value.into())),
+        }
     }
 
     /// Keeps only the fields for which `keep` returns true.
     pub fn retain(&mut self, keep: impl Fn(&str, &Value) -> bool) {
-        self.0.retain(|field, value| keep(field, value));
+        self.0.retain(|(field, value)| keep(field, value));
     }
 
     /// The names of the fields, in their order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str)
+        self.fields().map(|(name, _)| name)
     }
 
     /// The fields, in their order.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
-        self.0.iter().map(|(name, value)| (name.as_str(), value))
+        self.0.iter().map(|(name, value)| (&**name, value))
     }
 }
 
 impl<'a> FromIterator<(&'a str, Value)> for Record {
     fn from_iter<I: IntoIterator<Item = (&'a str, Value)>>(fields: I) -> Self {
-        Self(fields.into_iter().map(|(field, value)| (field.to_owned(), value)).collect())
+        Self(fields.into_iter().map(|(field, value)| (field.to_owned().into(), value)).collect())
     }
 }
 
@@ -100,7 +111,12 @@ impl fmt::Display for Record {
     }
 }
 
-/// `IndexMap` itself would keep the last value of a repeated field.
+impl Serialize for Record {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.fields())
+    }
+}
+
 impl<'de> Deserialize<'de> for Record {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Fields;
@@ -113,14 +129,15 @@ impl<'de> Deserialize<'de> for Record {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Record, A::Error> {
-                let mut record = Record::default();
+                // An input can have thousands of fields, so a map finds the repeated ones.
+                let mut fields = IndexMap::new();
                 while let Some((field, value)) = map.next_entry::<String, Value>()? {
-                    if record.get(&field).is_some() {
+                    if fields.contains_key(&field) {
                         return Err(A::Error::custom(format_args!("field `{field}` is given twice")));
                     }
-                    record.0.insert(field, value);
+                    fields.insert(field, value);
                 }
-                Ok(record)
+                Ok(Record(fields.into_iter().map(|(field, value)| (field.into(), value)).collect()))
             }
         }
 

@@ -190,8 +190,10 @@ impl Bulk {
         let (draft, _memory) = row.draft?;
         let _names = self.names.take(draft.names()).await;
         self.check_available()?;
-        let idempotency_key = self.idempotency_key.as_ref().map(|key| row_key(key, row.number));
         let mode = draft.mode().clone();
+        // With a key, the row is hashed. A dry run stores nothing, so it can save that time.
+        let idempotency_key =
+            self.idempotency_key.as_ref().filter(|_| !mode.is_dry_run).map(|key| row_key(key, row.number));
         let request = draft.validate(self.creator.author, idempotency_key).await?;
         let _hashing = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
         if request.password.is_some() {

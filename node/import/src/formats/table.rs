@@ -101,6 +101,9 @@ impl Table {
 
     /// Whether a quoted cell continues on the next line. `inside` tells whether this line began inside a quoted cell.
     fn goes_on(&self, inside: bool, line: &[u8]) -> bool {
+        if !line.contains(&b'"') {
+            return inside;
+        }
         let (mut quoted, mut at_start) = (inside, !inside);
         let mut bytes = line.iter().peekable();
         while let Some(byte) = bytes.next() {

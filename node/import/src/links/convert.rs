@@ -214,7 +214,7 @@ impl Converter {
             Field::Enabled if !yes()? => draft.disable(410, None),
             Field::Deleted => draft.is_deleted |= self.has_happened(cell, column)?,
             Field::Status => draft.status(cell, column)?,
-            Field::ForwardQuery | Field::ForwardPath if yes()? => draft.link.set(&field.to_string(), true),
+            Field::ForwardQuery | Field::ForwardPath if yes()? => draft.link.set(field.to_string(), true),
             Field::Rules if cell != "[]" => {
                 let rules: Vec<Value> = serde_json::from_str(&unquote(cell))
                     .map_err(|_| unknown(cell, "a list of Stint's rules in JSON", column))?;
@@ -259,7 +259,7 @@ impl Converter {
                 if field == Field::CreatedAt {
                     draft.restore.insert("created_at".to_owned(), moment.text.into());
                 } else {
-                    draft.link.set(&field.to_string(), moment.text);
+                    draft.link.set(field.to_string(), moment.text);
                 }
             }
             Err(Unclear::Ambiguous) => {

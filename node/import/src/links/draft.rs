@@ -113,7 +113,7 @@ impl Draft {
             self.link.set("rules", rules);
         }
         for field in implied {
-            self.link.set(&field.to_string(), true);
+            self.link.set(field.to_string(), true);
             self.notes.push(if *field == Field::ForwardPath { Note::ForwardsPath } else { Note::ForwardsQuery });
         }
     }

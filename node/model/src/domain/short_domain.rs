@@ -19,7 +19,7 @@ pub use self::unknown_url::{REQUESTED_PATH, with_request};
 use super::access::OwnerId;
 use super::alias::OwnWords;
 pub use super::domain_id::DomainId;
-use super::hosts::{MAX_HOST_LENGTH, canonical};
+use super::hosts::{MAX_HOST_LENGTH, canonical, is_plain_name};
 use super::label::Title;
 use super::target_url::{TargetUrl, UrlHash};
 
@@ -171,6 +171,10 @@ impl FromStr for DomainName {
 /// The host in what a user has sent, in lower case and Punycode. It can have a scheme, a port and a final slash.
 pub fn host_in(text: &str) -> Option<String> {
     let text = Some(text.trim()).filter(|text| text.len() <= 4 * MAX_HOST_LENGTH)?;
+    // Only the parser can tell whether Punycode is valid.
+    if is_plain_name(text) && !text.contains("xn--") {
+        return Some(text.to_owned());
+    }
     let bare = text.split_once("://").map_or(text, |(_, rest)| rest);
     let url = Url::parse(&format!("http://{bare}")).ok()?;
     url.host_str().filter(|_| url.path() == "/" && url.username().is_empty()).map(canonical)

@@ -42,21 +42,25 @@ impl DryRun {
         let layout = reader.layout();
         let mut rows = Rows::read(reader, 0)?;
         let mut final_outcomes = HashMap::new();
-        loop {
-            let mut next = rows.next_request(args.rows_per_request(), true).await?;
-            let Some(first) = next.first() else { break };
+        let (mut answered, mut answers) = (Vec::new(), Vec::new());
+        let mut asked = next_rows(&mut rows, &forecast, args).await?;
+        while let Some(first) = answered.first().or(asked.first()) {
             console.show_progress(format_args!("checking {} {}", layout.unit, first.line));
-            for row in &mut next {
-                forecast.check(row);
-                row.mark_as_dry_run();
-            }
-            let mut answers = if is_checked { ask_server(client, &next).await? } else { Vec::new() }.into_iter();
-            for row in &next {
-                let outcome = forecast.of(row, layout.unit, &mut answers);
-                summary.add(row, outcome.as_ref());
-                let is_kept = |outcome: &Outcome| !args.dry_run && row.link.is_ok() && outcome.is_final();
-                final_outcomes.extend(outcome.filter(is_kept).map(|outcome| (row.line, outcome)));
-            }
+            // While the server checks some rows, count the rows before them, and prepare those after them.
+            let asking = ask_server(client, if is_checked { &asked } else { &[] });
+            let meanwhile = async {
+                let mut answers = answers.into_iter();
+                for row in answered {
+                    let outcome = forecast.of(&row, layout.unit, &mut answers);
+                    summary.add(&row, outcome.as_ref());
+                    let is_kept = |outcome: &Outcome| !args.dry_run && row.link.is_ok() && outcome.is_final();
+                    final_outcomes.extend(outcome.filter(is_kept).map(|outcome| (row.line, outcome)));
+                }
+                next_rows(&mut rows, &forecast, args).await
+            };
+            let next;
+            (answers, next) = tokio::try_join!(asking, meanwhile)?;
+            answered = std::mem::replace(&mut asked, next);
         }
         console.show_progress("");
         Ok(Self { layout: rows.last_layout().unwrap_or(layout), summary, is_checked, final_outcomes })
@@ -127,6 +131,16 @@ async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
         }
         _ => Ok(()),
     }
+}
+
+/// The rows for the next request. Empty at the end of the input.
+async fn next_rows(rows: &mut Rows, forecast: &Forecast, args: &ImportArgs) -> anyhow::Result<Vec<Row>> {
+    let mut next = rows.next_request(args.rows_per_request(), true).await?;
+    for row in &mut next {
+        forecast.check(row);
+        row.mark_as_dry_run();
+    }
+    Ok(next)
 }
 
 /// The server's answers to all requests of these rows.

@@ -65,10 +65,11 @@ impl Rows {
     }
 
     /// Reads a piece of the body, and passes each complete row to `whole`.
-    pub(super) fn push(&mut self, bytes: &[u8], mut whole: impl FnMut(Vec<u8>)) -> Result<(), RowError> {
-        for &byte in bytes {
+    pub(super) fn push(&mut self, mut bytes: &[u8], mut whole: impl FnMut(Vec<u8>)) -> Result<(), RowError> {
+        while let Some((&byte, rest)) = self.keep_plain(bytes)?.split_first() {
+            bytes = rest;
             if match self.shape {
-                Shape::Lines => self.step_in_lines(byte)?,
+                Shape::Lines => self.end_line(),
                 Shape::Array => self.step_in_array(byte)?,
             } {
                 whole(std::mem::take(&mut self.row));
@@ -87,21 +88,18 @@ impl Rows {
         }
     }
 
-    fn step_in_lines(&mut self, byte: u8) -> Result<bool, RowError> {
-        if byte != b'\n' {
-            return self.keep(byte).map(|()| false);
-        }
+    /// Returns true unless the line is blank.
+    fn end_line(&mut self) -> bool {
         if is_blank(&self.row) {
             self.row.clear();
-            return Ok(false);
         }
-        Ok(true)
+        !self.row.is_empty()
     }
 
     /// Reads one byte. Returns true if it ends a row.
     fn step_in_array(&mut self, byte: u8) -> Result<bool, RowError> {
         if let Place::Inside { depth, text } = self.place {
-            self.keep(byte)?;
+            self.keep(&[byte])?;
             let (depth, text) = inside(byte, depth, text);
             self.place = if depth == 0 { Place::After } else { Place::Inside { depth, text } };
             return Ok(depth == 0);
@@ -112,7 +110,7 @@ impl Rows {
         self.place = match (self.place, byte) {
             (Place::Start, b'[') => Place::Between { must: false },
             (Place::Between { .. }, b'{') => {
-                self.keep(byte)?;
+                self.keep(&[byte])?;
                 Place::Inside { depth: 1, text: Text::No }
             }
             (Place::After, b',') => Place::Between { must: true },
@@ -122,11 +120,22 @@ impl Rows {
         Ok(false)
     }
 
-    fn keep(&mut self, byte: u8) -> Result<(), RowError> {
-        if self.row.len() == self.largest {
+    /// Keeps the leading bytes that can't end a line or a string, all at once. Returns the rest.
+    fn keep_plain<'a>(&mut self, bytes: &'a [u8]) -> Result<&'a [u8], RowError> {
+        let end = match (self.shape, self.place) {
+            (Shape::Lines, _) => bytes.iter().position(|byte| *byte == b'\n'),
+            (_, Place::Inside { text: Text::Yes, .. }) => bytes.iter().position(|byte| matches!(byte, b'"' | b'\\')),
+            _ => return Ok(bytes),
+        };
+        let (plain, rest) = bytes.split_at(end.unwrap_or(bytes.len()));
+        self.keep(plain).map(|()| rest)
+    }
+
+    fn keep(&mut self, bytes: &[u8]) -> Result<(), RowError> {
+        if self.row.len() + bytes.len() > self.largest {
             return Err(RowError::TooLarge(self.largest));
         }
-        self.row.push(byte);
+        self.row.extend_from_slice(bytes);
         Ok(())
     }
 }
