@@ -87,6 +87,8 @@ pub enum LinkError {
          update renames no link and moves none, so write that short URL, or remove the row's other names and codes"
     )]
     RowOfOtherLink { name: Alias, other: Alias },
+    #[error("this domain inherits `{0}` from the first domain; to change that link, write its short URL there")]
+    InheritedName(Alias),
     #[error(transparent)]
     HandOver(#[from] HandOverRefusal),
     #[error("the change is invalid")]

@@ -104,7 +104,7 @@ async fn a_row_that_points_at_another_or_is_deleted_changes_nothing_that_the_dry
     for flags in [&["--dry-run"][..], &[]] {
         let (_, shown, said) = update(&node, file, flags).await;
         let all = shown + &said;
-        for text in ["/menu: changed", "lacks the name `fair`", "1 changed", "1 refused", "an import deletes no link"] {
+        for text in ["/menu: changed", "lacks the name `fair`", "1 changed", "2 refused", "an import deletes no link"] {
             assert!(all.contains(text), "{text}: {all}");
         }
     }
@@ -160,7 +160,7 @@ async fn a_dry_run_knows_a_domains_inherited_names_and_its_scheme_and_port() {
     for flags in [&["--dry-run"][..], &[]] {
         let (_, shown, said) = update(&node, "short_url,url\ngo.test/older,@b\ngo.test/free,@c\n", flags).await;
         let all = shown + &said;
-        for text in ["line 3: http://go.test:8080/free: new", "links: 1 new, 0 changed, 0 unchanged, 1 refused"] {
+        for text in ["inherits `older`", "line 3: http://go.test:8080/free: new", "1 new, 0 changed, 0 unchanged"] {
             assert!(all.contains(text), "{text}: {all}");
         }
     }

@@ -282,7 +282,7 @@ impl Import {
             tally.report(&layout).iter().for_each(|line| console.note(printable(line)));
         }
         if let more @ 1.. = tally.refused.saturating_sub(tally.first_refusals.len() as u64) {
-            console.note(format_args!("{more} more were refused; the file of --results has them all"));
+            console.note(format_args!("{more} of the refused rows aren't listed; the file of --results has them all"));
         }
         let how_to_continue = how_to_continue(line, state_path.is_some());
         let remove_state = || match &state_path {

@@ -20,8 +20,9 @@ const SETTINGS: [&str; 8] =
 pub(super) struct Claims {
     /// Keyed by the hash of domain and name.
     names: HashMap<u64, Claim>,
-    /// The existing links that an update has found, by the hash of their short URL, and whether the row changes them.
-    links: HashMap<u64, (Claim, bool)>,
+    /// The existing links that an update has found, by the hash of their short URL. The second value is a hash of the
+    /// fields that the row changes, if any.
+    links: HashMap<u64, (Claim, Option<NonZeroU32>)>,
     hasher: RandomState,
 }
 
@@ -63,6 +64,7 @@ impl Claims {
                 request.set_mode("update", vec!["other_names"]);
             }
             if is_known {
+                row.is_duplicate = !row.shares_link;
                 first_name_taken = first_name_taken.or(conflict);
             } else if row.pointer.is_none() {
                 further_name_taken = further_name_taken.or(conflict);
@@ -108,18 +110,19 @@ impl Claims {
                 continue;
             }
             let (link, wanted) = (self.hasher.hash_one(short_url), self.describe(request, row.line));
-            let changes = change.was_deleted || change.changed.iter().any(|field| field != "other_names");
+            let fields: Vec<_> = change.changed.iter().filter(|field| *field != "other_names").collect();
+            let changes = (change.was_deleted || !fields.is_empty()).then(|| self.short_hash(&fields));
             let Some((first, first_changes)) = self.links.get(&link) else {
                 claims.push((link, (wanted, changes)));
                 continue;
             };
             // In an update, an empty label removes the link's label, so both rows must have the same ones.
             let conflict = first.conflict(&wanted).or_else(|| wanted.conflict(first));
-            if let Some(how) = conflict.filter(|_| changes || *first_changes) {
+            if let Some(how) = conflict.filter(|_| changes.or(*first_changes).is_some()) {
                 return Err(format!("{unit} {} is for the link `{short_url}` too, by another name{how}", first.line));
             }
-            let adds_names = problem.is_some() || change.changed.iter().any(|field| field == "other_names");
-            repeats += usize::from(changes && *first_changes && !adds_names);
+            let adds_names = problem.is_some() || fields.len() < change.changed.len();
+            repeats += usize::from((changes.is_none() || changes == *first_changes) && !adds_names);
         }
         self.links.extend(claims);
         Ok(repeats < answers.len())

@@ -102,21 +102,7 @@ impl NameReader {
             }
         }
         add_secret_key(mapping, cells, &mut names, notes)?;
-        let stated = stated_host(mapping, cells, options)?;
-        let placed = options.domains.place(stated.as_deref(), names)?;
-        notes.extend(stated.filter(|host| options.domains.is_ignored(host, &placed)).map(|_| Note::DomainIgnored));
-        for (at, name) in placed.groups.iter().filter(|group| group.domain.is_none()).flat_map(|group| &group.names) {
-            check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
-        }
-        let second = placed.groups.iter().find_map(|group| group.names.get(1));
-        if let Some((at, name)) = second.filter(|_| !options.may_restore) {
-            let column = &mapping.columns[*at].name;
-            let remedy = if notes.contains(&Note::BothFolders) { Remedy::Folder } else { Remedy::Key(column.clone()) };
-            let cause =
-                format!("without an API key that may restore links, the second name {} would be lost", quote(name));
-            return Err(Refusal::new(403, "forbidden", cause).in_column(column).with(remedy));
-        }
-        Ok(Placed { printed, ..placed })
+        place(names, printed, mapping, cells, options, notes)
     }
 
     fn names_in(
@@ -166,6 +152,34 @@ impl NameReader {
             Folder::Drop => Ok(vec![check(last)?]),
         }
     }
+}
+
+/// Gives a row's names their domains, and checks them there. `printed` is for [`Placed::printed`].
+fn place(
+    names: Vec<Found>,
+    printed: Vec<(String, String)>,
+    mapping: &Mapping,
+    cells: &[Cow<'_, str>],
+    options: &Options,
+    notes: &mut Vec<Note>,
+) -> Result<Placed, Refusal> {
+    let stated = stated_host(mapping, cells, options)?;
+    // The codes in a saved row are on the domain of its short URL, even if somebody has edited the cell `domain`.
+    let is_saved_row =
+        options.update && mapping.may_be_saved_table && printed.iter().any(|(host, _)| options.domains.has(host));
+    let placed = options.domains.place(stated.as_deref().filter(|_| !is_saved_row), names)?;
+    notes.extend(stated.filter(|host| options.domains.is_ignored(host, &placed)).map(|_| Note::DomainIgnored));
+    for (at, name) in placed.groups.iter().filter(|group| group.domain.is_none()).flat_map(|group| &group.names) {
+        check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
+    }
+    let second = placed.groups.iter().find_map(|group| group.names.get(1));
+    if let Some((at, name)) = second.filter(|_| !options.may_restore) {
+        let column = &mapping.columns[*at].name;
+        let remedy = if notes.contains(&Note::BothFolders) { Remedy::Folder } else { Remedy::Key(column.clone()) };
+        let cause = format!("without an API key that may restore links, the second name {} would be lost", quote(name));
+        return Err(Refusal::new(403, "forbidden", cause).in_column(column).with(remedy));
+    }
+    Ok(Placed { printed, ..placed })
 }
 
 /// The name in a short URL, if no folder needs to be guessed: in an update and in Stint's own table, a short URL of

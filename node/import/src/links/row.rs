@@ -34,6 +34,8 @@ pub struct Row {
     pub(super) pointer: Option<Record>,
     /// Whether an earlier row of the input has the same link, because one points at the other.
     pub(super) shares_link: bool,
+    /// In an update: whether an earlier row has the same name.
+    pub(super) is_duplicate: bool,
     pub(super) is_update: bool,
     /// In an update: the server's domains, to name links that don't exist yet.
     pub(super) domains: Option<Arc<Domains>>,
@@ -82,6 +84,7 @@ impl Row {
             origin: None,
             pointer: None,
             shares_link: false,
+            is_duplicate: false,
             is_update: false,
             domains: None,
             why_no_new_link: None,

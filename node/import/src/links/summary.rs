@@ -68,6 +68,8 @@ pub struct Summary {
     unlisted: u64,
     #[serde(default)]
     pub links: LinkCounts,
+    #[serde(skip)]
+    is_update: bool,
     /// The short URLs of links that were counted for a row that points at them, until their own rows come.
     #[serde(default)]
     counted_early: BTreeSet<String>,
@@ -102,9 +104,6 @@ pub struct LinkCounts {
     /// The deleted links that come back.
     pub returned: u64,
     pub unchanged: u64,
-    /// The refused rows that change no link.
-    #[serde(default)]
-    pub refused: u64,
 }
 
 impl Layout {
@@ -144,18 +143,14 @@ impl Summary {
     }
 
     /// Counts the links of a row of an update. A link counts once, even if other rows point at it.
-    fn count_links(&mut self, row: &Row, outcome: &Outcome) {
-        let LinkCounts { new, changed, returned, unchanged, refused } = &mut self.links;
-        if outcome.result.is_err() && outcome.effects.iter().all(|effect| effect.kind == EffectKind::Unchanged) {
-            *refused += 1;
-            return;
-        }
-        for Effect { kind, short_url, .. } in &outcome.effects {
+    fn count_links(&mut self, row: &Row, effects: &[Effect], is_repeat: bool) {
+        let LinkCounts { new, changed, returned, unchanged } = &mut self.links;
+        for Effect { kind, short_url, .. } in effects {
             let count = match kind {
                 EffectKind::Returned => &mut *returned,
                 EffectKind::Changed => &mut *changed,
                 EffectKind::New => &mut *new,
-                EffectKind::Unchanged if row.pointer.is_none() && !outcome.is_repeat => &mut *unchanged,
+                EffectKind::Unchanged if row.pointer.is_none() && !is_repeat => &mut *unchanged,
                 EffectKind::Unchanged | EffectKind::Named => continue,
             };
             let is_first = match row.pointer {
@@ -187,10 +182,13 @@ impl Summary {
 
     /// Counts a row. A skipped one has no outcome.
     pub fn add(&mut self, row: &Row, outcome: Option<&Outcome>) {
-        let effects = outcome.map_or(&[][..], |outcome| &outcome.effects);
-        if let Some(outcome) = outcome.filter(|_| row.is_update) {
-            self.count_links(row, outcome);
-        }
+        self.is_update = row.is_update;
+        let is_repeat = row.is_duplicate || outcome.is_some_and(|outcome| outcome.is_repeat);
+        // If a row can't add its name and changes nothing else, it counts as refused, and not as unchanged.
+        let is_void =
+            |it: &&Outcome| it.result.is_err() && it.effects.iter().all(|it| it.kind == EffectKind::Unchanged);
+        let effects = outcome.filter(|outcome| !is_void(outcome)).map_or(&[][..], |outcome| &outcome.effects);
+        self.count_links(row, effects, is_repeat);
         for effect in effects {
             self.add_effect(row, effect);
         }
@@ -207,7 +205,7 @@ impl Summary {
             }
             Some(Err(refusal)) => {
                 self.refused += 1;
-                self.incomplete += u64::from(refusal.link_exists);
+                self.incomplete += u64::from(refusal.link_exists && !(row.is_update && effects.is_empty()));
                 if self.first_refusals.len() < REFUSALS || self.is_unabridged {
                     self.first_refusals.push((row.line, refusal.to_string()));
                 }
@@ -216,7 +214,7 @@ impl Summary {
                 }
             }
         }
-        for route in row.routes.iter().filter(|_| outcome.is_some()) {
+        for route in row.routes.iter().filter(|_| outcome.is_some() && !is_repeat) {
             self.count(route);
         }
         let has_existed = !effects.is_empty() && !has(EffectKind::New) && !row.shares_link;
@@ -307,8 +305,9 @@ impl Summary {
             lines.push(format!("{} more links aren't listed; the file of --results has them all", self.unlisted));
         }
         lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
-        if self.links != LinkCounts::default() {
-            let LinkCounts { new, changed, returned, unchanged, refused } = self.links;
+        if self.is_update {
+            let LinkCounts { new, changed, returned, unchanged } = self.links;
+            let refused = self.refused - self.incomplete;
             let returned = if returned == 0 { String::new() } else { format!(" {returned} brought back,") };
             lines.push(format!(
                 "links: {new} new, {changed} changed,{returned} {unchanged} unchanged, {refused} refused"

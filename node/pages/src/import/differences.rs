@@ -77,5 +77,7 @@ pub(super) fn fingerprint(outcomes: &[Option<Outcome>]) -> String {
 }
 
 fn on_one_line(field: &str, value: &Value) -> String {
-    words(field, value).replace('\n', " ↵ ")
+    let text = words(field, value).replace('\n', " ↵ ");
+    // Without the brackets, `none` would look like a title.
+    if value.is_null() && field != "disabled" { format!("({text})") } else { text }
 }

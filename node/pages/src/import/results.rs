@@ -137,11 +137,6 @@ impl ResultsPage {
         self.summary.reused - self.summary.further_names
     }
 
-    /// How many rows of an update are refused for good, and change nothing.
-    fn refused_links(&self) -> u64 {
-        self.summary.links.refused.saturating_sub(self.summary.refused - self.refused())
-    }
-
     /// How many rows are refused for good.
     fn refused(&self) -> u64 {
         self.summary.refused - self.postponed.as_ref().map_or(0, |(rows, _)| *rows)

@@ -183,8 +183,11 @@ impl ManageLinks {
             None => FieldSet::from_iter(FieldSet::NAMES).difference(LinkContent::blank(), wanted),
         };
         let takes_names = mode.update.unwrap_or_default().has("other_names");
-        let names: Vec<Alias> =
-            all_names(row).into_iter().filter(|name| takes_names && self.lacks(link, name)).cloned().collect();
+        let names: Vec<Alias> = all_names(row)
+            .into_iter()
+            .filter(|name| takes_names && self.lacks(link, name) && !self.is_float_copy(matched, name))
+            .cloned()
+            .collect();
         let (mut changed, was_deleted) = (change.fields().collect::<Vec<_>>(), link.content.is_none());
         let may_read = by.caller.scopes.allow(Scope::LinksRead);
         let has_effect = was_deleted || !changed.is_empty() || !names.is_empty();
@@ -294,6 +297,14 @@ impl ManageLinks {
         *name != code && !Rename { to: name.clone(), code }.is_listed(link)
     }
 
+    /// Whether a restored name is one that the link has, written as a float: pandas turns `4711` into `4711.0`. Short
+    /// numbers don't count, because `2.0` can be a version.
+    fn is_float_copy(&self, Match { link, row, .. }: &Match<'_>, name: &Alias) -> bool {
+        let number = name.as_str().strip_suffix(".0").filter(|text| text.len() > 2 && text.parse::<u64>().is_ok());
+        !row.other_names.contains(name)
+            && number.is_some_and(|text| !self.lacks(link, &Alias::from_stored(text.to_owned())))
+    }
+
     /// Adds all of these names, or none. This is a separate edit, so that a taken name doesn't keep the target from
     /// being corrected.
     async fn add_names(&self, Match { link, row, mode, by, .. }: &Match<'_>, names: &[Alias]) -> Result<(), LinkError> {
@@ -309,7 +320,7 @@ impl ManageLinks {
             return refused(CreateError::TooManyNames(max_former_codes(false)));
         }
         for name in names {
-            if self.is_seen_taken(row, name, Some(link), by).await? {
+            if self.visible_link(row, name, by).await?.is_some_and(|other| other.key != link.key) {
                 return refused(CreateError::AliasTaken(name.clone()));
             }
         }
@@ -325,28 +336,27 @@ impl ManageLinks {
         // On the first domain, `update_row` has looked for the alias already.
         for name in all_names(row).into_iter().filter(|name| row.domain.is_some() || Some(*name) != row.alias.as_ref())
         {
-            if self.is_seen_taken(row, name, None, by).await? {
-                let taken = CreateError::AliasTaken(name.clone());
-                return Err(if row.other_names.contains(name) {
-                    CreateError::OtherName(Box::new(taken))
-                } else {
-                    taken
-                }
-                .into());
-            }
+            let Some(other) = self.visible_link(row, name, by).await? else { continue };
+            let taken = CreateError::AliasTaken(name.clone());
+            return Err(if row.other_names.contains(name) {
+                CreateError::OtherName(Box::new(taken)).into()
+            } else if Some(name) == row.alias.as_ref() && other.domain() != row.domain {
+                LinkError::InheritedName(name.clone())
+            } else {
+                taken.into()
+            });
         }
         Ok(())
     }
 
-    /// Whether a link other than `own` answers to this name on a host of the row's domain, even by inheritance. Only
-    /// operators see other teams' links.
-    async fn is_seen_taken(
+    /// The link that answers to this name on a host of the row's domain, even by inheritance. Only operators see other
+    /// teams' links.
+    async fn visible_link(
         &self,
         row: &CreateRequest,
         name: &Alias,
-        own: Option<&Link>,
         by: &Permit<WriteLinks>,
-    ) -> Result<bool, LinkError> {
+    ) -> Result<Option<Link>, LinkError> {
         let mut found = self.find_for(row, name).await?;
         if let Some(domain) = row.domain.and_then(|id| self.create.domains.by_id(id)).filter(|_| found.is_none())
             && let Some(host) = domain.newest_heir()
@@ -355,8 +365,7 @@ impl ManageLinks {
         {
             found = self.store.find(key).await?;
         }
-        let other = found.filter(|other| own.is_none_or(|own| own.key != other.key));
-        Ok(other.is_some_and(|other| by.is_operator() || is_own(&other, by)))
+        Ok(found.filter(|link| by.is_operator() || is_own(link, by)))
     }
 }
 
