@@ -44,7 +44,7 @@ pub struct Ticket {
 
 /// The API key's hash or the person, as serialized in the session cookie.
 #[derive(Serialize, Deserialize)]
-enum Holder {
+enum Principal {
     Key([u8; 32]),
     Person { id: i64, stamp: i64 },
 }
@@ -60,14 +60,14 @@ impl Sessions {
 
     /// Encrypts a new session as a cookie value. `name` is the API key's name, which nodes of earlier releases display.
     pub fn begin(&self, credential: &Credential, name: &str, end: UnixMs) -> String {
-        let (holder, team) = match credential {
+        let (principal, team) = match credential {
             Credential::Key { hash, team: None } => {
                 return self.of_keys.seal(to_bytes(&(end.get().unsigned_abs(), hash.0, name)));
             }
-            Credential::Key { hash, team: Some(team) } => (Holder::Key(hash.0), team),
-            Credential::Person { id, stamp, team } => (Holder::Person { id: id.0, stamp: stamp.0 }, team),
+            Credential::Key { hash, team: Some(team) } => (Principal::Key(hash.0), team),
+            Credential::Person { id, stamp, team } => (Principal::Person { id: id.0, stamp: stamp.0 }, team),
         };
-        self.in_teams.seal(to_bytes(&(end, holder, team.id.0, team.name.as_str())))
+        self.in_teams.seal(to_bytes(&(end, principal, team.id.0, team.name.as_str())))
     }
 
     /// The session to which a request belongs, if any.
@@ -84,11 +84,11 @@ impl Sessions {
             return Some((Credential::key(ApiKeyHash(hash)), UnixMs::from_clock(end)));
         }
         let content = self.in_teams.open(value)?;
-        let (end, holder, team, name): (UnixMs, Holder, i64, String) = postcard::from_bytes(&content).ok()?;
+        let (end, principal, team, name): (UnixMs, Principal, i64, String) = postcard::from_bytes(&content).ok()?;
         let team = Team { id: OwnerId(team), name: Title::from_stored(name) };
-        let credential = match holder {
-            Holder::Key(hash) => Credential::Key { hash: ApiKeyHash(hash), team: Some(team) },
-            Holder::Person { id, stamp } => Credential::Person { id: PersonId(id), stamp: Stamp(stamp), team },
+        let credential = match principal {
+            Principal::Key(hash) => Credential::Key { hash: ApiKeyHash(hash), team: Some(team) },
+            Principal::Person { id, stamp } => Credential::Person { id: PersonId(id), stamp: Stamp(stamp), team },
         };
         Some((credential, end))
     }

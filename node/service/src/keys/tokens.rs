@@ -51,7 +51,7 @@ pub struct Tokens {
 
 /// The sender of an API key or of its token.
 #[derive(Debug)]
-pub struct Holder {
+pub struct Bearer {
     identity: Arc<Identity>,
     key: ApiKeyHash,
     may_change: bool,
@@ -118,27 +118,27 @@ impl Tokens {
     }
 
     /// Finds the sender of a token or an API key in a header.
-    pub async fn in_header(&self, text: &str) -> Result<Holder, TokenError> {
+    pub async fn in_header(&self, text: &str) -> Result<Bearer, TokenError> {
         if let Some(key) = self.key_of(text).await? {
-            return self.holder_of_token(key).await;
+            return self.bearer_of_token(key).await;
         }
         let key = ApiKeyHash::of(text);
         let identity = self.callers.identify(key).await?.ok_or(TokenError::Unknown)?;
-        Ok(Holder { identity, key, may_change: true })
+        Ok(Bearer { identity, key, may_change: true })
     }
 
     /// Finds the sender of a token that may be in a URL. An API key is accepted only if it can do no more than a token.
-    pub async fn in_url(&self, text: &str) -> Result<Holder, TokenError> {
-        let holder = self.in_header(text).await?;
+    pub async fn in_url(&self, text: &str) -> Result<Bearer, TokenError> {
+        let bearer = self.in_header(text).await?;
         let is_harmless = |scope| matches!(scope, Scope::LinksRead | Scope::LinksShorten);
-        if holder.may_change && !holder.identity.caller.scopes.iter().all(is_harmless) {
+        if bearer.may_change && !bearer.identity.caller.scopes.iter().all(is_harmless) {
             return Err(TokenError::TooPowerful);
         }
-        Ok(holder)
+        Ok(bearer)
     }
 
     /// Finds the sender of a timed signature: a hash of a timestamp and a token, as YOURLS clients send it.
-    pub async fn signed(&self, TimedSignature { timestamp, hash }: TimedSignature<'_>) -> Result<Holder, TokenError> {
+    pub async fn signed(&self, TimedSignature { timestamp, hash }: TimedSignature<'_>) -> Result<Bearer, TokenError> {
         // Some clients send a fraction of a second. The length is limited because the text is hashed for each key.
         let seconds = timestamp.split('.').next().filter(|_| timestamp.len() <= 20).and_then(|text| text.parse().ok());
         if seconds.is_none_or(|seconds| (self.keys.now().get() / 1000).abs_diff(seconds) >= SIGNATURE_LIFE_S) {
@@ -148,7 +148,7 @@ impl Tokens {
         let signers = self.signers().await?;
         let found =
             signers.iter().find(|(token, _)| is_hash(&hash, timestamp, token) || is_hash(&hash, token, timestamp));
-        self.holder_of_token(found.ok_or(TokenError::Unknown)?.1).await
+        self.bearer_of_token(found.ok_or(TokenError::Unknown)?.1).await
     }
 
     fn derive(&self, number: u32, key: ApiKeyHash) -> String {
@@ -193,10 +193,10 @@ impl Tokens {
         Ok(Arc::clone(signers))
     }
 
-    async fn holder_of_token(&self, key: ApiKeyHash) -> Result<Holder, TokenError> {
+    async fn bearer_of_token(&self, key: ApiKeyHash) -> Result<Bearer, TokenError> {
         let identity = Arc::unwrap_or_clone(self.callers.identify(key).await?.ok_or(TokenError::Unknown)?);
         let caller = Caller { scopes: for_links(identity.caller.scopes), ..identity.caller };
-        Ok(Holder { identity: Arc::new(Identity { caller, manages_team: false, ..identity }), key, may_change: false })
+        Ok(Bearer { identity: Arc::new(Identity { caller, manages_team: false, ..identity }), key, may_change: false })
     }
 }
 
@@ -220,7 +220,7 @@ fn is_hash(hash: &[u8], first: &str, second: &str) -> bool {
     context.finish().as_ref().ct_eq(hash).into()
 }
 
-impl Holder {
+impl Bearer {
     /// The hash of the API key. A key and its token share their rate limit.
     pub const fn key(&self) -> ApiKeyHash {
         self.key

@@ -21,7 +21,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::NameSet;
 use stint_service::create::Author;
 use stint_service::creator::Creator;
-use stint_service::keys::tokens::{Holder, TokenError};
+use stint_service::keys::tokens::{Bearer, TokenError};
 use stint_service::limits::Allowance;
 use stint_service::links::LinkError;
 
@@ -38,10 +38,10 @@ pub(crate) fn routes() -> Router<Arc<Api>> {
 }
 
 /// Unwraps the result of a token check, and charges the request's memory to the token's owner.
-fn accept(found: Result<Holder, TokenError>) -> Result<Holder, Problem> {
-    let holder = found?;
-    account::identify(holder.caller().owner);
-    Ok(holder)
+fn accept(found: Result<Bearer, TokenError>) -> Result<Bearer, Problem> {
+    let bearer = found?;
+    account::identify(bearer.caller().owner);
+    Ok(bearer)
 }
 
 /// Refuses an IP address that has sent too many unknown codes or API keys.
@@ -51,24 +51,24 @@ fn admit(api: &Api, request: &Parts) -> Result<(), Problem> {
 
 /// Refuses a client that has tried too many unknown codes or API keys. Call it before revealing whether a link exists.
 /// Admins are exempt.
-fn admit_guess(api: &Api, request: &Parts, holder: &Holder) -> Result<(), Problem> {
-    if holder.caller().scopes.allow(Scope::Admin) { Ok(()) } else { admit(api, request) }
+fn admit_guess(api: &Api, request: &Parts, bearer: &Bearer) -> Result<(), Problem> {
+    if bearer.caller().scopes.allow(Scope::Admin) { Ok(()) } else { admit(api, request) }
 }
 
-/// The link with this name on a domain, if the token's `holder` may read it.
-async fn find(api: &Api, request: &Parts, holder: &Holder, names: NameSet, name: &str) -> Result<Link, Problem> {
-    admit_guess(api, request, holder)?;
-    let reader = holder.reader()?;
-    find_link::find(api, &unique_name(api, holder, names, name).await?, &reader).await
+/// The link with this name on a domain, if the token's `bearer` may read it.
+async fn find(api: &Api, request: &Parts, bearer: &Bearer, names: NameSet, name: &str) -> Result<Link, Problem> {
+    admit_guess(api, request, bearer)?;
+    let reader = bearer.reader()?;
+    find_link::find(api, &unique_name(api, bearer, names, name).await?, &reader).await
 }
 
 /// Resolves a name on a further short domain to the link's generated code, which is unique across domains.
-async fn unique_name(api: &Api, holder: &Holder, names: NameSet, name: &str) -> Result<String, Problem> {
+async fn unique_name(api: &Api, bearer: &Bearer, names: NameSet, name: &str) -> Result<String, Problem> {
     if names == NameSet::FIRST {
         return Ok(name.to_owned());
     }
     let key = api.resolve.key_in(names, name).await?;
-    key.map(|key| api.code_of(key, None)).ok_or_else(|| refused(LinkError::Missing, holder.caller()))
+    key.map(|key| api.code_of(key, None)).ok_or_else(|| refused(LinkError::Missing, bearer.caller()))
 }
 
 /// Both APIs have only one error for a link that is unknown, deleted, or another owner's.
@@ -80,15 +80,15 @@ fn is_not_found(problem: &Problem) -> bool {
 }
 
 /// How often people have followed the link. 0 if the request's token doesn't allow reading links.
-async fn clicks(api: &Api, holder: &Holder, link: &Link) -> Result<u64, Problem> {
-    let Ok(reader) = holder.reader() else { return Ok(0) };
+async fn clicks(api: &Api, bearer: &Bearer, link: &Link) -> Result<u64, Problem> {
+    let Ok(reader) = bearer.reader() else { return Ok(0) };
     Ok(api.stats.totals(&reader, std::slice::from_ref(link)).await?.into_values().sum())
 }
 
-/// Counts one new link against the rate limit of the holder's API key.
-async fn take_one(api: &Api, holder: &Holder, author: Author) -> Result<Option<Allowance>, Problem> {
+/// Counts one new link against the rate limit of the bearer's API key.
+async fn take_one(api: &Api, bearer: &Bearer, author: Author) -> Result<Option<Allowance>, Problem> {
     let limits = &api.clients.limits;
-    Ok(Creator::new(limits, author, Credential::key(holder.key())).take_one(limits).await?)
+    Ok(Creator::new(limits, author, Credential::key(bearer.key())).take_one(limits).await?)
 }
 
 fn with_allowance(mut response: Response, allowance: Option<&Allowance>) -> Response {

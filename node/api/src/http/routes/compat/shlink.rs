@@ -19,7 +19,7 @@ use stint_model::domain::permit::{Permit, ReadLinks, Whose};
 use stint_model::ports::link_store::Expected;
 use stint_service::create::Author;
 use stint_service::health::Check;
-use stint_service::keys::tokens::Holder;
+use stint_service::keys::tokens::Bearer;
 use stint_service::lists::ListRequest;
 use stint_service::short_domains::DomainError;
 use url::form_urlencoded;
@@ -66,14 +66,14 @@ async fn left_out() -> Response {
 async fn create(State(api): State<Arc<Api>>, request: Request) -> Response {
     let ((request, body), mut asked) = (request.into_parts(), Asked::default());
     let outcome = async {
-        let holder = authenticate(&api, &request).await?;
-        let author = holder.author()?;
-        let allowance = take_one(&api, &holder, author).await?;
+        let bearer = authenticate(&api, &request).await?;
+        let author = bearer.author()?;
+        let allowance = take_one(&api, &bearer, author).await?;
         let given = Given::read(&api, &request.headers, body).await?;
         asked.domain = given.domain()?.map(str::to_owned);
         asked.name = given.slug()?.unwrap_or_default();
-        let (link, is_new) = create_or_find(&api, &holder, author, &given).await?;
-        let clicks = if is_new { 0 } else { clicks(&api, &holder, &link).await? };
+        let (link, is_new) = create_or_find(&api, &bearer, author, &given).await?;
+        let clicks = if is_new { 0 } else { clicks(&api, &bearer, &link).await? };
         Ok(with_allowance(Json(short_url(&api, &link, clicks)).into_response(), allowance.as_ref()))
     };
     let outcome = outcome.await;
@@ -81,10 +81,10 @@ async fn create(State(api): State<Arc<Api>>, request: Request) -> Response {
 }
 
 /// The link that the request describes, and whether it is new.
-async fn create_or_find(api: &Api, holder: &Holder, author: Author, given: &Given) -> Result<(Link, bool), Problem> {
+async fn create_or_find(api: &Api, bearer: &Bearer, author: Author, given: &Given) -> Result<(Link, bool), Problem> {
     let request = given.new_link()?;
     if given.flag("findIfExists")? == Some(true)
-        && let Ok(reader) = holder.reader()
+        && let Ok(reader) = bearer.reader()
         && let Some(link) = find_existing(api, &reader, given).await?
     {
         api.link_metrics.reused.increment(1);
@@ -119,12 +119,12 @@ async fn shorten(State(api): State<Arc<Api>>, request: Request) -> Response {
     let query = query(&request);
     let outcome = async {
         let token = query.get("apiKey").filter(|token| !token.is_empty()).ok_or_else(errors::no_key)?;
-        let holder = accept(api.tokens.in_url(token).await)?;
-        let author = holder.shortener()?;
-        let allowance = take_one(&api, &holder, author).await?;
+        let bearer = accept(api.tokens.in_url(token).await)?;
+        let author = bearer.shortener()?;
+        let allowance = take_one(&api, &bearer, author).await?;
         // `forwardQuery` is on only if the API key has the scope `links:write`, which link options need.
-        let given = Given::of_url(query.get("longUrl"), holder.author().is_ok());
-        let (link, _) = create_or_find(&api, &holder, author, &given).await?;
+        let given = Given::of_url(query.get("longUrl"), bearer.author().is_ok());
+        let (link, _) = create_or_find(&api, &bearer, author, &given).await?;
         let accepted = request.headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()?.split(',').next());
         let wants_text = match query.get("format") {
             Some(format) => format.eq_ignore_ascii_case("txt"),
@@ -146,17 +146,17 @@ async fn one_link(State(api): State<Arc<Api>>, request: Request) -> Response {
     let name = Name::in_path(&mut request, &api).await.unwrap_or_default();
     let domain = query(&request).remove("domain").filter(|domain| !domain.is_empty());
     let outcome = async {
-        let holder = authenticate(&api, &request).await?;
+        let bearer = authenticate(&api, &request).await?;
         let on = match api.short_domains.names_at(domain.as_deref().unwrap_or_default()).await {
             Err(error @ DomainError::Unknown(_)) => Err(Problem::new(ProblemKind::LinkNotFound, error.to_string())),
             on => Ok(on?),
         }?;
         let link = if request.method.is_safe() {
-            find(&api, &request, &holder, on, &name).await?
+            find(&api, &request, &bearer, on, &name).await?
         } else {
-            admit_guess(&api, &request, &holder)?;
-            let (editor, refused) = (holder.editor()?, |error| refused(error, holder.caller()));
-            let name = unique_name(&api, &holder, on, &name).await?;
+            admit_guess(&api, &request, &bearer)?;
+            let (editor, refused) = (bearer.editor()?, |error| refused(error, bearer.caller()));
+            let name = unique_name(&api, &bearer, on, &name).await?;
             if request.method == Method::DELETE {
                 api.links.delete(&name, Expected::Any, &editor).await.map_err(refused)?;
                 return Ok(StatusCode::NO_CONTENT.into_response());
@@ -164,13 +164,13 @@ async fn one_link(State(api): State<Arc<Api>>, request: Request) -> Response {
             let change = Given::read(&api, &request.headers, body).await?.change()?.validate()?;
             api.links.update(&name, change, &editor).await.map_err(refused)?
         };
-        Ok(Json(short_url(&api, &link, clicks(&api, &holder, &link).await?)).into_response())
+        Ok(Json(short_url(&api, &link, clicks(&api, &bearer, &link).await?)).into_response())
     };
     let outcome = outcome.await;
     Asked { name, domain, has_key_in_query: false }.finish(outcome)
 }
 
-async fn authenticate(api: &Api, request: &Parts) -> Result<Holder, Problem> {
+async fn authenticate(api: &Api, request: &Parts) -> Result<Bearer, Problem> {
     let key = presented_key(&request.headers)?.ok_or_else(errors::no_key)?;
     accept(api.tokens.in_header(key).await)
 }

@@ -19,7 +19,7 @@ use serde_json::json;
 use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::{NameSet, ShortDomain};
 use stint_model::domain::target_url::TargetUrl;
-use stint_service::keys::tokens::{Holder, TimedSignature};
+use stint_service::keys::tokens::{Bearer, TimedSignature};
 
 use self::output::{Fields, Format, Output};
 use self::params::Params;
@@ -77,29 +77,29 @@ async fn visit(api: Arc<Api>, request: Parts, body: Result<Bytes, Problem>) -> R
 }
 
 async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> Result<Response, Problem> {
-    let holder = authenticate(api, request, params).await?;
+    let bearer = authenticate(api, request, params).await?;
     let (called, called_names) = called_domain(api, request);
-    let own = called.as_deref().filter(|domain| domain.takes_links() && domain.is_for(holder.caller().owner));
+    let own = called.as_deref().filter(|domain| domain.takes_links() && domain.is_for(bearer.caller().owner));
     let named = async {
         let (names, name) = name_in(api, params, called_names);
-        let found = find(api, request, &holder, names, &name).await;
+        let found = find(api, request, &bearer, names, &name).await;
         // If the team can't create links on the request's host, its new links go to the first domain (the public URL's
         // host). Look there too.
         let (of_new_links, _) = name_in(api, params, own.map_or(NameSet::FIRST, |_| called_names));
         if found.as_ref().is_err_and(is_not_found) && of_new_links != names {
-            return find(api, request, &holder, of_new_links, &name).await;
+            return find(api, request, &bearer, of_new_links, &name).await;
         }
         found
     };
     let output = match params.get("action") {
-        "shorturl" => return shorten(api, &holder, own, params, format).await,
+        "shorturl" => return shorten(api, &bearer, own, params, format).await,
         "expand" => expand(api, &named.await?),
         "url-stats" => {
             let link = named.await?;
-            stats::of_link(api, &link, clicks(api, &holder, &link).await?)
+            stats::of_link(api, &link, clicks(api, &bearer, &link).await?)
         }
-        "stats" => stats::of_links(api, &holder.reader()?, params).await?,
-        "db-stats" => stats::of_all(api, &holder.reader()?).await?,
+        "stats" => stats::of_links(api, &bearer.reader()?, params).await?,
+        "db-stats" => stats::of_all(api, &bearer.reader()?).await?,
         "version" => {
             let fields = Fields::default().with("version", VERSION);
             Output::ok(if params.get("db") == "1" { fields.with("db_version", DB_VERSION) } else { fields }, VERSION)
@@ -110,7 +110,7 @@ async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> R
 }
 
 /// Accepts a token in three ways: as `signature`, hashed with `timestamp` as `signature`, or as `password`.
-async fn authenticate(api: &Api, request: &Parts, params: &Params) -> Result<Holder, Problem> {
+async fn authenticate(api: &Api, request: &Parts, params: &Params) -> Result<Bearer, Problem> {
     match (params.get("signature"), params.get("timestamp"), params.get("password")) {
         ("", _, "") => Err(Problem::new(ProblemKind::Unauthorized, "send the token of an API key as `signature`")),
         ("", _, token) | (token, "", _) => accept(api.tokens.in_url(token).await),
@@ -123,14 +123,14 @@ async fn authenticate(api: &Api, request: &Parts, params: &Params) -> Result<Hol
 
 async fn shorten(
     api: &Api,
-    holder: &Holder,
+    bearer: &Bearer,
     domain: Option<&ShortDomain>,
     params: &Params,
     format: &Format,
 ) -> Result<Response, Problem> {
     let (url, alias) = (params.get("url"), Some(params.get("keyword")).filter(|keyword| !keyword.is_empty()));
-    let author = if alias.is_some() { holder.author() } else { holder.shortener() }?;
-    let allowance = take_one(api, holder, author).await?;
+    let author = if alias.is_some() { bearer.author() } else { bearer.shortener() }?;
+    let allowance = take_one(api, bearer, author).await?;
     // YOURLS refuses to shorten its own short URLs. With `reuse`, Stint would return the existing link instead of
     // refusing, so turn `reuse` off for these URLs.
     let is_own = url.parse::<TargetUrl>().is_ok_and(|url| api.targets.own_host.matching_host(&url).is_some());
