@@ -39,7 +39,7 @@ impl Hint {
             Self::NoTimeZone => ", without --time-zone",
             Self::ChooseSite => ", or give such paths a host with --site https://example.com",
             Self::ChooseNames => ", use --column 'HEADING=alias'",
-            Self::Update => "; if the link is your team's, --update changes it or brings it back",
+            Self::Update => "; if your team's link has this name, --update changes it or brings it back",
             Self::ChooseFolder => "; see --folder",
         }
     }

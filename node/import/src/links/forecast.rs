@@ -54,6 +54,12 @@ fn taken(detail: String) -> Rejection {
     Rejection { status: 409, kind, field: Some("alias".into()), detail, ..Rejection::default() }
 }
 
+/// The refusal of a row that disagrees with an earlier one. An update wouldn't help, so it has no such hint.
+fn conflict(row: &Row, cause: String) -> Refusal {
+    let refusal = row.refusal(&taken(cause), false);
+    Refusal { cause: refusal.cause.text.into(), ..refusal }
+}
+
 /// The field for which the server refuses a link, and the reason.
 type FieldRefusal = (&'static str, Refusal);
 
@@ -95,7 +101,7 @@ impl Forecast {
         let mut answers: Vec<Answer> = row.requests().map(next).collect();
         let is_repeat = match self.claims.take_links(row, &answers, unit) {
             Ok(is_needed) => !is_needed,
-            Err(cause) => return Some(row.refusal(&taken(cause), false).into()),
+            Err(cause) => return Some(conflict(row, cause).into()),
         };
         answers.iter_mut().filter(|_| is_repeat).for_each(|answer| answer.change = Change::default());
         let mut answers = answers.into_iter();
@@ -107,7 +113,7 @@ impl Forecast {
                     outcome.result.iter_mut().for_each(|made| made.is_new = false);
                     outcome.effects.iter_mut().for_each(Effect::follow_earlier_row);
                 }
-                Err(cause) => outcome.result = Err(row.refusal(&taken(cause), false)),
+                Err(cause) => outcome.result = Err(conflict(row, cause)),
             }
         }
         for (sibling, mut answer) in row.siblings.iter().zip(answers) {

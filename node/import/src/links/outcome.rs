@@ -155,7 +155,7 @@ impl Row {
             }
             _ => detail.clone(),
         };
-        let is_taken = *status == 409 && !link_exists && detail.contains("belongs to another link");
+        let is_taken = kind.ends_with("/alias-taken") && !link_exists && field.as_deref() == Some("alias");
         let hint = if self.is_update {
             let guesses_folder = request.is_some_and(|it| {
                 it.link_names().skip(1).any(|name| alias.rsplit('/').next() == Some(name) && name != alias)

@@ -54,7 +54,7 @@ fn a_link_that_lacks_a_further_name_differs_from_a_refused_one() {
     let taken = |name: &str| {
         let problem = json!({
             "type": "/docs/problems/alias-taken", "title": "Taken", "status": 409, "field": "alias",
-            "detail": format!("`{name}` belongs to another link"),
+            "detail": format!("`{name}` is taken"),
         });
         row.outcome(serde_json::from_value(json!({ "status": 409, "problem": problem })).unwrap())
     };
@@ -64,6 +64,7 @@ fn a_link_that_lacks_a_further_name_differs_from_a_refused_one() {
         assert_eq!(row.entry(&taken(name)).get("code"), code.as_ref());
     }
     assert_has(&summary, &["1 refused, 1 with a link that lacks a name"]);
+    assert_has(&summary.first_refusals[0].1, &["--update changes it"]);
     assert_has(&summary.first_refusals[1].1, &["exists as `first`, but lacks the name `second`"]);
 }
 

@@ -169,7 +169,7 @@ const fn as_settings(hint: Hint) -> &'static str {
         }
         Hint::ChooseSite => ", or fill in the setting “Site”",
         Hint::ChooseNames => ", let it become “Name” in the preview",
-        Hint::Update => "; if the link is your team’s, import again with “Update links that exist”",
+        Hint::Update => "; if your team’s link has this name, import again with “Update links that exist”",
         Hint::ChooseSheet => "; choose one with the setting “Sheet”",
         Hint::ChooseEncoding | Hint::OtherEncoding => "",
         Hint::NoTimeZone => ", because none is set",
