@@ -7,5 +7,6 @@ pub(crate) mod queue;
 pub(crate) mod reads;
 pub(crate) mod reset;
 pub(crate) mod rows;
+pub(crate) mod statements;
 pub(crate) mod sums;
 pub(crate) mod writes;

@@ -3,37 +3,14 @@
 
 use std::collections::HashMap;
 
-use async_trait::async_trait;
-use stint_model::domain::statistics::period::{Day, Window};
+use stint_model::domain::statistics::period::Window;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
-use stint_model::ports::click_store::{HistoryQuery, HistoryRow, QuarterRange};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::click_store::{HistoryQuery, QuarterRange};
 
 use super::rows::numbers;
-use super::sums::{self, SumRows, Wanted};
-
-/// A callback that receives each row of a query.
-pub(crate) type Rows<'a> = dyn FnMut(HistoryRow<'_>) -> Result<(), StoreError> + Send + 'a;
-
-/// The statements that read clicks, on one connection.
-#[async_trait]
-pub(crate) trait ClickStatements: Send {
-    /// Reads the rows of `query.subjects`.
-    async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()>;
-
-    /// The clicks in `window` on each subject (a link or a group of links). Subjects are given by their numbers.
-    async fn within(&mut self, subjects: &[i64], window: Window) -> sqlx::Result<Vec<(i64, i64)>>;
-
-    /// Each subject (a link or a group of links), with the first day for which it has statistics.
-    async fn first_days(&mut self, subjects: &[i64]) -> sqlx::Result<Vec<(i64, Option<i32>)>>;
-
-    /// The day's stamp: a version that changes whenever a link's clicks of that day change.
-    async fn stamp(&mut self, day: Day) -> sqlx::Result<i64>;
-
-    /// Passes a tag's cached daily sums to `take`, unless they are outdated. See [`sums::FIND`].
-    async fn sums(&mut self, wanted: Wanted, take: &mut SumRows<'_>) -> sqlx::Result<()>;
-}
+use super::statements::ClickStatements;
+use super::sums;
 
 /// Reads the click history for `query`: from cached daily sums where they are valid, and otherwise from the links'
 /// rows.

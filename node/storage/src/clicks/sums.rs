@@ -11,8 +11,8 @@ use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::ports::click_store::{DaySum, FirstDays, HistoryBuilder, HistoryQuery, SumsOf};
 
-use super::reads::ClickStatements;
 use super::rows::numbers;
+use super::statements::{ClickStatements, SumRow};
 use crate::postgres::row::decode_error;
 
 /// Selects the cached sums of the tag `$1` for the days `$2` to `$3`, unless their stamp is outdated. If `$4` is false,
@@ -28,13 +28,6 @@ pub(crate) const SAVE: &str = "
     INSERT INTO tag_sums (key, stamp, day, links, whole, quarters) VALUES ($1, $2, $3, $4, $5, $6)
     ON CONFLICT (key, day) DO UPDATE SET
         stamp = excluded.stamp, links = excluded.links, whole = excluded.whole, quarters = excluded.quarters";
-
-/// The parameters of [`FIND`]: the tag's key, the first day, the last day, and whether to read the counts too.
-pub(crate) type Wanted = (i64, i32, i32, bool);
-/// A row of `tag_sums`: `day`, `links`, `whole` and `quarters`.
-pub(crate) type SumRow = (i32, Vec<u8>, Option<Vec<u8>>, Option<Vec<u8>>);
-/// A callback that receives each row of `tag_sums` that a query finds.
-pub(crate) type SumRows<'a> = dyn FnMut(SumRow) -> sqlx::Result<()> + Send + 'a;
 
 /// Adds the valid cached sums for `query` to `history`. Returns their days, whose rows then needn't be read.
 pub(super) async fn add_valid(

@@ -5,9 +5,9 @@ use sqlx::{FromRow, PgConnection};
 use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::ports::click_store::HistoryQuery;
 
-use crate::clicks::reads::{ClickStatements, Rows};
 use crate::clicks::rows::numbers;
-use crate::clicks::sums::{FIND, STAMP, SumRows, Wanted};
+use crate::clicks::statements::{ClickStatements, Rows, SumRows, Wanted};
+use crate::clicks::sums::{FIND, STAMP};
 use crate::postgres::row::decode_error;
 use crate::postgres::streams::next_row;
 

@@ -17,7 +17,7 @@ use stint_tasks::lifecycle::Tasks;
 use stint_testbed::postgres::fresh_database;
 
 use super::*;
-use crate::clicks::reads::ClickStatements as _;
+use crate::clicks::statements::ClickStatements as _;
 use crate::conformance::DELETE;
 use crate::conformance::Store as _;
 use crate::conformance::clicks::{add, link};

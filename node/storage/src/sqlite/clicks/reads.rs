@@ -7,8 +7,8 @@ use sqlx::{FromRow, SqliteConnection};
 use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::ports::click_store::{HistoryQuery, QuarterRange};
 
-use crate::clicks::reads::{ClickStatements, Rows};
-use crate::clicks::sums::{FIND, STAMP, SumRows, Wanted};
+use crate::clicks::statements::{ClickStatements, Rows, SumRows, Wanted};
+use crate::clicks::sums::{FIND, STAMP};
 
 #[async_trait]
 impl ClickStatements for SqliteConnection {
