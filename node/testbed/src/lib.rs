@@ -17,6 +17,7 @@ pub mod redis;
 pub mod redis_cluster;
 pub mod tcp_proxy;
 
+use std::fmt::Display;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, SystemTime};
 
@@ -24,12 +25,17 @@ use std::time::{Duration, SystemTime};
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Waits until `condition` holds.
-pub async fn eventually<F: Future<Output = bool>>(what: &str, mut condition: impl FnMut() -> F) {
+pub async fn eventually<F: Future<Output = bool>>(what: impl Display, mut condition: impl FnMut() -> F) {
+    wait_for(what, async || condition().await.then_some(())).await;
+}
+
+/// Repeats `attempt` until it returns a value.
+pub async fn wait_for<T>(what: impl Display, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let started = tokio::time::Instant::now();
     loop {
         let asked = tokio::time::Instant::now();
-        if condition().await {
-            return;
+        if let Some(value) = attempt().await {
+            return value;
         }
         assert!(started.elapsed() < DEADLINE, "timed out after {DEADLINE:?}, waiting for: {what}");
         // Slow conditions and long waits are polled less often. A few waiting tests would otherwise keep a core busy.

@@ -12,8 +12,9 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use stint_idgen::allocator::{Command, Refusal, Reply};
 use stint_idgen::snowflake::Epoch;
+use stint_testbed::wait_for;
 
-use self::cluster::{TestCluster, eventually};
+use self::cluster::TestCluster;
 use super::super::testing::{create_links, grant, granted};
 use crate::ports::coordination::{Allocator, CoordinationError, MemberChange, MemberError};
 
@@ -89,7 +90,7 @@ async fn a_client_doesnt_keep_trying_a_leader_that_only_the_others_can_reach() {
     // A call to the unreachable leader takes 500 ms to fail, so an answer within 450 ms shows that none was tried.
     let submit = async || tokio::time::timeout(Duration::from_millis(450), holder.submit(create_links())).await.ok();
     holder.submit(create_links()).await.unwrap();
-    eventually("a command that doesn't wait for the leader", submit).await.unwrap();
+    wait_for("a command that doesn't wait for the leader", submit).await.unwrap();
     cluster.stop().await;
 }
 
@@ -136,7 +137,7 @@ async fn without_a_quorum_commands_fail_and_after_its_return_they_succeed() {
         "{refused:?}"
     );
     cluster.start_node(1, false);
-    let first = eventually("a grant", async || holder.submit(grant(1, 1)).await.ok()).await;
+    let first = wait_for("a grant", async || holder.submit(grant(1, 1)).await.ok()).await;
     assert_eq!(granted(first).range.start(), 1);
     cluster.stop().await;
 }
@@ -146,13 +147,12 @@ async fn only_the_first_command_for_pools_needs_every_member() {
     let mut cluster = TestCluster::found(3).await;
     let holder = cluster.holder();
     let epoch = |unix_ms| Command::MoveEpoch { epoch: Epoch::new(unix_ms).unwrap() };
-    let answer =
-        async |command: Command| eventually("a reply", async || holder.submit(command.clone()).await.ok()).await;
+    let answer = async |command: Command| wait_for("a reply", async || holder.submit(command.clone()).await.ok()).await;
     cluster.stop_node(3).await;
     cluster.wait_for_leader().await;
     assert_eq!(answer(epoch(1_420_070_400_000)).await, Reply::Refused(Refusal::MemberLacksPools(3)));
     cluster.start_node(3, false);
-    eventually("the move", async || (answer(epoch(1_420_070_400_000)).await == Reply::EpochMoved).then_some(())).await;
+    wait_for("the move", async || (answer(epoch(1_420_070_400_000)).await == Reply::EpochMoved).then_some(())).await;
     let follower = cluster.leader().await % 3 + 1;
     cluster.stop_node(follower).await;
     assert_eq!(answer(epoch(1_288_834_974_657)).await, Reply::EpochMoved);
@@ -166,7 +166,7 @@ async fn members_can_be_added_and_removed_while_ids_are_granted() {
     holder.submit(create_links()).await.unwrap();
     let address = cluster.start_node(4, false);
     // The new node may not listen on its port yet.
-    eventually("node 4 joins", async || {
+    wait_for("node 4 joins", async || {
         holder.change_members(MemberChange::Add { node_id: 4, address: address.clone() }).await.ok()
     })
     .await;
@@ -180,7 +180,7 @@ async fn members_can_be_added_and_removed_while_ids_are_granted() {
     // A removed member's node ID can't be used again, whether the directory is empty or not.
     cluster.wipe_node(leader).await;
     let address = cluster.start_node(leader, false);
-    let refused = eventually("a refusal", async || {
+    let refused = wait_for("a refusal", async || {
         let change = MemberChange::Add { node_id: leader, address: address.clone() };
         match holder.change_members(change).await {
             Err(MemberError::Refused(why)) if !why.contains("connect") => Some(why),
@@ -211,7 +211,7 @@ async fn a_removal_that_lost_its_majority_can_be_completed_or_undone() {
         assert!(holder.submit(create_links()).await.is_err(), "a majority without the removed member is missing");
 
         cluster.start_node(dead, false);
-        eventually("the group goes on", async || holder.submit(create_links()).await.ok()).await;
+        wait_for("the group goes on", async || holder.submit(create_links()).await.ok()).await;
         let address = cluster.address(removed);
         let change = if is_undone {
             MemberChange::Add { node_id: removed, address }
@@ -219,7 +219,7 @@ async fn a_removal_that_lost_its_majority_can_be_completed_or_undone() {
             MemberChange::Remove { node_id: removed }
         };
         // A leader that has kept its term completes the removal by itself, and refuses other changes meanwhile.
-        eventually("the change", async || holder.change_members(change.clone()).await.ok()).await;
+        wait_for("the change", async || holder.change_members(change.clone()).await.ok()).await;
         let status = holder.status().await.unwrap();
         assert_eq!(status.voters, (1..=3).filter(|id| is_undone || *id != removed).collect::<Vec<_>>());
         cluster.stop().await;
@@ -260,7 +260,7 @@ async fn a_member_whose_data_was_deleted_is_refused_with_instructions() {
     cluster.start_node(2, false);
     assert!(holder.submit(grant(1, 2)).await.is_err());
     cluster.start_node(3, false);
-    eventually("a grant", async || holder.submit(grant(1, 2)).await.ok()).await;
+    wait_for("a grant", async || holder.submit(grant(1, 2)).await.ok()).await;
     cluster.stop().await;
 }
 
@@ -277,7 +277,7 @@ async fn a_follower_that_is_far_behind_is_brought_up_by_a_snapshot() {
     }
     cluster.start_node(follower, false);
     let last = holder.status().await.unwrap().last_applied_index;
-    eventually("the follower catches up", async || {
+    wait_for("the follower catches up", async || {
         let status = cluster.node(follower).try_group()?.status().await.unwrap();
         (status.last_applied_index >= last).then_some(())
     })

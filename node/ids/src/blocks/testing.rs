@@ -16,17 +16,14 @@ use stint_model::ports::id_source::KeySource as _;
 use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
-use stint_testbed::postgres;
+use stint_testbed::{eventually, postgres};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, interval};
 use tokio_util::sync::CancellationToken;
 
 use super::{BlockOptions, LaneKeys, LaneParts};
 use stint_redis::server::RedisServer;
 
-/// How long anything may take before a test gives up.
-const DEADLINE: Duration = Duration::from_mins(1);
 pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The table `lanes`, which records how many link keys each ID source has used, in a real Postgres.
@@ -316,15 +313,5 @@ impl Drawing {
             repeated.first()
         );
         all
-    }
-}
-
-/// Waits until `condition` holds.
-pub(crate) async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let started = Instant::now();
-    let mut ticks = interval(Duration::from_millis(5));
-    while !condition().await {
-        assert!(started.elapsed() < DEADLINE, "{what}: not within {DEADLINE:?}");
-        ticks.tick().await;
     }
 }

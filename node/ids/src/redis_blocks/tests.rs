@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use stint_model::ports::id_source::IdError;
 use stint_model::ports::link_store::FenceStore as _;
+use stint_testbed::eventually;
 use stint_testbed::redis::Redis;
 
 use super::*;
-use crate::blocks::testing::{Drawing, LaneNode, PgMarks, eventually};
+use crate::blocks::testing::{Drawing, LaneNode, PgMarks};
 
 /// Small, so that the nodes need hundreds of blocks in a second.
 const BLOCK: u64 = 50;

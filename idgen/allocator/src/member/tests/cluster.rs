@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use stint_testbed::wait_for;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
@@ -24,7 +25,6 @@ use crate::ports::entropy::OsEntropy;
 use crate::ports::file_lock::FileLock;
 
 pub(super) const SECRET: &str = "a secret for tests";
-const DEADLINE: Duration = Duration::from_secs(30);
 
 pub(super) struct TestCluster {
     dir: TempDir,
@@ -42,19 +42,6 @@ pub(super) struct TestNode {
     connections: Connections,
     tasks: JoinSet<()>,
     failure: Arc<Mutex<Option<String>>>,
-}
-
-/// Repeats `attempt` until it returns a value.
-pub(super) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let began = tokio::time::Instant::now();
-    let mut ticks = tokio::time::interval(Duration::from_millis(20));
-    loop {
-        ticks.tick().await;
-        if let Some(found) = attempt().await {
-            return found;
-        }
-        assert!(began.elapsed() < DEADLINE, "timed out while waiting for: {what}");
-    }
 }
 
 impl TestCluster {
@@ -76,7 +63,7 @@ impl TestCluster {
 
     /// Waits until all running nodes know the same leader.
     pub(super) async fn wait_for_leader(&self) {
-        eventually("one leader", async || {
+        wait_for("one leader", async || {
             let mut leaders = Vec::new();
             for node in self.nodes.values() {
                 leaders.push(node.try_group()?.status().await.ok()?.leader?);
@@ -136,7 +123,7 @@ impl TestCluster {
     pub(super) async fn start_node_that_fails(&mut self, node_id: u64, bootstrap: bool) -> String {
         self.start_node(node_id, bootstrap);
         let failure = Arc::clone(&self.nodes[&node_id].failure);
-        let why = eventually("the node gives up", async || failure.lock().clone()).await;
+        let why = wait_for("the node gives up", async || failure.lock().clone()).await;
         self.stop_node(node_id).await;
         why
     }
@@ -155,7 +142,7 @@ impl TestCluster {
         // A node that never joined has no group to stop, so its log is closed in the background.
         let lock = self.path(node_id).join("raft.lock");
         if !has_group {
-            eventually("the log is closed", async || FileLock::try_acquire(&lock).unwrap().map(drop)).await;
+            wait_for("the log is closed", async || FileLock::try_acquire(&lock).unwrap().map(drop)).await;
         }
     }
 

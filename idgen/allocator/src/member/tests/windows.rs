@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint_idgen::allocator::MAX_IDS_AT_ONCE;
+use stint_testbed::wait_for;
 
-use super::cluster::{TestCluster, eventually};
+use super::cluster::TestCluster;
 use crate::group::Group;
 use crate::ports::coordination::{Allocator, MemberChange};
 use crate::rpc::batch;
@@ -17,7 +18,7 @@ async fn with_window(size: u64) -> (TestCluster, Arc<Group>) {
     let cluster = TestCluster::found_with(size, |options| options.submit_timeout = Duration::from_secs(1)).await;
     cluster.nodes().for_each(|node| node.group().use_ordered_window(1_000));
     cluster.holder().submit(create_orders()).await.unwrap();
-    let leader = eventually("a window", async || {
+    let leader = wait_for("a window", async || {
         let leader = cluster.node(cluster.leader().await).group();
         let taken = first(&leader.submit(take(1_000)).await.ok()?);
         (leader.floor(&orders()) == Some(taken + 2_000)).then(|| Arc::clone(leader))
@@ -50,7 +51,7 @@ async fn after_growth_to_five_voters_two_of_the_first_three_confirm_nothing() {
     let (mut cluster, leader) = with_window(3).await;
     for node_id in [4, 5] {
         let change = MemberChange::Add { node_id, address: cluster.start_node(node_id, false) };
-        eventually("a new voter", async || cluster.holder().change_members(change.clone()).await.ok()).await;
+        wait_for("a new voter", async || cluster.holder().change_members(change.clone()).await.ok()).await;
     }
     for node_id in [leader.identity().node_id % 3 + 1, 4, 5] {
         cluster.silence_node(node_id);

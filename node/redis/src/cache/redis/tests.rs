@@ -18,14 +18,12 @@ use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 use stint_testbed::redis::Redis;
 use stint_testbed::redis_cluster::RedisCluster;
+use stint_testbed::{DEADLINE, eventually};
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
 use super::*;
 use crate::server::Timeouts;
 
-/// A timeout that is long enough for any step of these tests on a busy machine.
-const DEADLINE: Duration = Duration::from_secs(30);
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The caches of one node, and the tasks that they need.
@@ -100,15 +98,6 @@ impl Node {
     fn dropped(&self, reason: &str) -> bool {
         let line = format!("stint_cache_dropped_writes_total{{reason=\"{reason}\"}} 0");
         !self.registry.render().contains(&line)
-    }
-}
-
-async fn eventually(what: &str, condition: impl AsyncFn() -> bool) {
-    let began = Instant::now();
-    let mut tick = tokio::time::interval(Duration::from_millis(10));
-    while !condition().await {
-        assert!(began.elapsed() < DEADLINE, "{what} did not happen");
-        tick.tick().await;
     }
 }
 

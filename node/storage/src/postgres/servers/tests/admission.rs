@@ -3,9 +3,10 @@
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use stint_testbed::eventually;
 use stint_testbed::postgres::Postgres;
 
-use super::rig::{eventually, name, primary, url};
+use super::rig::{name, primary, url};
 use super::*;
 
 const PASSWORD: &str = "p@ss:/?#% w'rd";
@@ -30,7 +31,7 @@ async fn refusal(url: &str) -> String {
 
 /// Waits until the server has loaded its new rules, which reject this URL.
 async fn refuses(url: &str) {
-    eventually(|| format!("{url} is refused"), async || check(url).await.is_err()).await;
+    eventually(format!("{url} is refused"), async || check(url).await.is_err()).await;
 }
 
 fn contains(text: &str, parts: &[&str]) {

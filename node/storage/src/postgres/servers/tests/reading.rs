@@ -1,6 +1,8 @@
 //! Replicas that hang, stop replaying or are cut off are no longer read, until they recover.
 
-use super::rig::{Node, eventually, options, primary};
+use stint_testbed::eventually;
+
+use super::rig::{Node, options, primary};
 use super::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -39,7 +41,7 @@ async fn a_replica_that_can_not_keep_up_is_not_read_until_it_has_caught_up() {
     other.execute("ALTER SYSTEM SET primary_conninfo = ''");
     other.execute("SELECT pg_reload_conf()");
     let cut_off = async || other.execute("SELECT pid FROM pg_stat_wal_receiver").is_empty();
-    eventually(|| "the replica is cut off".to_owned(), cut_off).await;
+    eventually("the replica is cut off", cut_off).await;
     leader.execute("INSERT INTO missed VALUES (1)");
     node.leaves_out(&other, "behind").await;
     other.execute(&format!("ALTER SYSTEM SET primary_conninfo = '{}'", conninfo.replace('\'', "''")));

@@ -10,13 +10,10 @@ use stint_model::ports::timeline::TimelineRegister;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 use stint_testbed::postgres::Postgres;
-use tokio::time::{Instant, interval};
+use stint_testbed::{DEADLINE, eventually};
 
 use super::super::restores::{LOCATION, SETTING};
 use super::super::*;
-
-/// How long a test waits before it fails. It never waits that long if everything works.
-const DEADLINE: Duration = Duration::from_mins(1);
 
 /// The maximum lag of replicas. It is small, so that tests exceed it quickly.
 pub(super) const MAX_LAG: Duration = Duration::from_secs(2);
@@ -82,16 +79,6 @@ pub(super) fn options(primaries: &[&Postgres], replicas: &[&Postgres]) -> Server
     }
 }
 
-/// Waits until `condition` holds.
-pub(super) async fn eventually(what: impl Fn() -> String, condition: impl AsyncFn() -> bool) {
-    let began = Instant::now();
-    let mut tick = interval(Duration::from_millis(20));
-    while !condition().await {
-        tick.tick().await;
-        assert!(began.elapsed() < DEADLINE, "not within {DEADLINE:?}: {}", what());
-    }
-}
-
 impl Node {
     pub(super) fn start(options: &ServerOptions, register: Option<&Arc<Register>>) -> Self {
         let (registry, tasks) = (Registry::new().unwrap(), Tasks::default());
@@ -137,7 +124,7 @@ impl Node {
     }
 
     async fn comes_to(&self, what: &str, holds: impl Fn(&ServersStatus) -> bool) {
-        let describe = || format!("{what}; it is {:#?}", self.servers.status());
+        let describe = std::fmt::from_fn(|f| write!(f, "{what}; it is {:#?}", self.servers.status()));
         eventually(describe, async || holds(&self.servers.status())).await;
     }
 
