@@ -26,7 +26,6 @@ pub mod group;
 pub mod log_store;
 pub mod member;
 mod message;
-pub mod metrics;
 mod network;
 mod options;
 
@@ -40,6 +39,7 @@ mod trial;
 pub mod types;
 
 pub use stint_ports as ports;
+pub use stint_ports::metrics;
 
 #[cfg(test)]
 mod testing;

@@ -1,7 +1,6 @@
 //! Connections between nodes. Traits open and accept them, so that a simulated network can replace TCP.
 
 pub(crate) mod mismatch;
-pub mod names;
 mod tls;
 
 use std::fmt::Debug;
@@ -16,6 +15,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use stint_ports::names;
 pub use tls::{Tls, TlsError, TlsFiles};
 
 /// Both directions of one connection.

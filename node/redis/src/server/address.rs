@@ -17,8 +17,8 @@ use redis::{
     AsyncConnectionConfig, Client, ConnectionAddr, ErrorKind, IntoConnectionInfo, RedisConnectionInfo, RedisError,
     TlsCertificates, Value,
 };
-use stint_allocator::transport::names;
 use stint_config::RedisUrl;
+use stint_ports::names;
 use tokio::time::timeout;
 
 use super::resolver::Resolver;

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use redis::RedisFuture;
 use redis::cluster::{ClusterClientBuilder, NodeAddress};
 use redis::io::AsyncDNSResolver;
-use stint_allocator::transport::names;
+use stint_ports::names;
 
 use super::resolver::Resolver;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use redis::io::AsyncDNSResolver;
 use redis::{Client, ConnectionAddr, RedisFuture};
-use stint_allocator::transport::names;
+use stint_ports::names;
 
 pub(super) struct Resolver;
 

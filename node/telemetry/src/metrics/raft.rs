@@ -1,6 +1,6 @@
 //! The allocators' group, as one member sees it.
 
-use stint_allocator::metrics::{ConditionMetrics, GaugePer, MemberMetrics, PoolMetrics};
+use stint_ports::metrics::{ConditionMetrics, GaugePer, MemberMetrics, PoolMetrics};
 
 use super::Registry;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{ConnectOptions, PgConnection};
-use stint_allocator::transport::names;
+use stint_ports::names;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::timeout;

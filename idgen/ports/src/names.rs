@@ -82,7 +82,10 @@ pub async fn resolve_address(address: &str) -> io::Result<Vec<SocketAddr>> {
 }
 
 /// Connects to the allocator at `host:port`. If the lookup fails, tries the addresses of the last one that succeeded.
-pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
+///
+/// # Errors
+/// Those of the resolver or the connection.
+pub async fn connect(address: &str) -> io::Result<TcpStream> {
     let (host, port) = host_and_port(address)?;
     let addresses = match resolve(host, port).await {
         Ok(addresses) => addresses,
@@ -141,7 +144,13 @@ fn look_up(name: &str, began: Instant) -> Outcome {
     if took >= SLOW_AFTER {
         let previous = host.last_slow.replace((began, began + took));
         if took.as_secs() > 0 && previous.is_none_or(|(_, ended)| ended.elapsed() > REMEMBERED_FOR) {
-            tracing::warn!(host = name, ?took, "looking up a name is slow: check the name servers in /etc/resolv.conf");
+            // Operators' log filters know this module by its path in `stint_allocator`.
+            tracing::warn!(
+                target: "stint_allocator::transport::names",
+                host = name,
+                ?took,
+                "looking up a name is slow: check the name servers in /etc/resolv.conf"
+            );
         }
     }
     outcome

@@ -89,7 +89,7 @@ impl<K: Ord> GaugePer<K> {
     }
 
     /// Sets these gauges, and all others to "not a number".
-    pub(crate) fn set_all(&self, values: BTreeMap<K, f64>) {
+    pub fn set_all(&self, values: BTreeMap<K, f64>) {
         for (_, gauge) in self.gauges.lock().iter().filter(|(key, _)| !values.contains_key(key)) {
             gauge.set(f64::NAN);
         }
