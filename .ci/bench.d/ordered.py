@@ -27,17 +27,16 @@ class Work(NamedTuple):
     name: str
     clients: int
     arguments: str
-    aim: str
 
 
 WORK = [
-    Work("1 client", 1, "INCR t.one", "≥ 0.25"),
-    Work("64 clients", 64, "INCR t.one", "≥ 0.55"),
-    Work("8 clients, 16 in a pipeline", 8, "-P 16 INCR t.one", "≥ 0.65"),
-    Work("64 clients, 1,000 tenants", 64, f"-r {TENANTS} INCR t.__rand_int__", "≥ 0.25"),
-    Work("64 clients, 1,000 compact tenants", 64, f"-r {TENANTS} INCR c.__rand_int__", "≥ 0.25"),
+    Work("1 client", 1, "INCR t.one"),
+    Work("64 clients", 64, "INCR t.one"),
+    Work("8 clients, 16 in a pipeline", 8, "-P 16 INCR t.one"),
+    Work("64 clients, 1,000 tenants", 64, f"-r {TENANTS} INCR t.__rand_int__"),
+    Work("64 clients, 1,000 compact tenants", 64, f"-r {TENANTS} INCR c.__rand_int__"),
 ]
-ON_SLOW_DISKS = [work._replace(name=f"slow disks: {work.name}", aim="≥ 1") for work in WORK[:3]]
+ON_SLOW_DISKS = [work._replace(name=f"slow disks: {work.name}") for work in WORK[:3]]
 
 
 class Result(NamedTuple):
@@ -132,19 +131,16 @@ class Load:
         return f"**{figure(ratio)}**<br>{self.describe()}"
 
 
-def compare(work: Work, redis: Redis, groups: list[Group], rounds: int, seconds: int) -> list[list[str]]:
-    """The rows of the table for one kind of work."""
+def compare(work: Work, redis: Redis, groups: list[Group], rounds: int, seconds: int) -> list[str]:
+    """The row of the table for one kind of work."""
     for group in groups:
         group.warm_up(work)
     theirs = Load([redis], work)
-    at_members, at_node = [Load(it.members, work) for it in groups], [Load([it.node], work) for it in groups]
+    ours = [Load(it.members, work) for it in groups] + [Load([it.node], work) for it in groups]
     for _ in range(rounds):
-        for load in [theirs, *at_members, *at_node]:
+        for load in [theirs, *ours]:
             load.rounds.append(load.run(seconds))
-    return [
-        [work.name, place, theirs.describe(), *(load.compared_with(theirs) for load in loads), work.aim]
-        for place, loads in (("all members", at_members), ("a node", at_node))
-    ]
+    return [work.name, theirs.describe(), *(load.compared_with(theirs) for load in ours)]
 
 
 def bytes_for_an_id(group: Group, count: int) -> list[float]:
@@ -165,8 +161,7 @@ def measure(directory: Path, stint: Path, rounds: int, seconds: int, report: Rep
             ]
             redis = stack.enter_context(Redis(directory / name, is_durable=True, LD_PRELOAD=preload))
             for work in all_work:
-                for row in compare(work, redis, groups, rounds, seconds):
-                    report.add("ordered", *row)
+                report.add("ordered", *compare(work, redis, groups, rounds, seconds))
             if not preload:
                 written = [median(bytes_for_an_id(*pair)) for pair in zip(groups, (500, 10_001), strict=True)]
-                report.add("ordered", "bytes on each member's disk for 1 client's ID", "a node", "", *written, "≤ 100")
+                report.add("ordered", "bytes on each member's disk for 1 client's ID", "", "", "", *written)

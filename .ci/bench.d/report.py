@@ -1,15 +1,12 @@
 """Turns measurements into the tables of docs/running/performance.md."""
 
 import datetime
-import hashlib
-import json
 import os
 import platform
 import re
 import statistics
 import subprocess
 import tempfile
-import textwrap
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -19,8 +16,17 @@ from servers import program
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/running/performance.md"
 CHART = ROOT / "docs/images/scaling.svg"
-# The rows of the last whole run, by part.
-SAVED = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "bench.json"
+# Each table of the page, by the name in its marks: its heading, and the parts that measure it.
+TABLES = {
+    "comparisons": ("Comparisons", "redirect redis ids pipeline scrambled snowflake clients namespaces"),
+    "ordered": ("Ordered IDs", "ordered"),
+    "latency": ("Response times", "latency"),
+    "sizes": ("By number of links", "lists pages postgres create"),
+    "others": ("Failover, indexing and memory", "index memory failover"),
+    "fleet": ("The fleet", "fleet"),
+    "idle": ("Postgres and Redis", "idle"),
+    "commands": ("Import and move", "move import"),
+}
 # A figure is noisy if the middle half of its rounds spreads over more than this part of the median.
 NOISE = 0.2
 
@@ -74,9 +80,7 @@ class Report:
     def __init__(self) -> None:
         self.rows: list[list[str]] = []
 
-    def compare(
-        self, work: str, ours: list[Round], against: str, theirs: list[Round], by_cpu: bool = False, aim: str = ""
-    ) -> None:
+    def compare(self, work: str, ours: list[Round], against: str, theirs: list[Round], by_cpu: bool = False) -> None:
         """Compares rates, or with `by_cpu` the CPU time for each operation."""
         if by_cpu:
             costs = ([sum(one.cpu.values()) for one in rounds] for rounds in (ours, theirs))
@@ -84,12 +88,12 @@ class Report:
         else:
             ratio = figure(ratios(rates(ours), rates(theirs)))
         other = f"{against}: {median(rates(theirs), '/s')}"
-        self.add("comparisons", work, median(rates(ours), "/s"), cpu(ours), other, ratio, aim)
+        self.add("comparisons", work, median(rates(ours), "/s"), cpu(ours), other, ratio)
 
-    def compare_times(self, work: str, ours: Sequence[float], against: str, theirs: Sequence[float], aim: str) -> None:
+    def compare_times(self, work: str, ours: Sequence[float], against: str, theirs: Sequence[float]) -> None:
         """Compares milliseconds."""
         other = f"{against}: {median(theirs, ' ms')}"
-        self.add("comparisons", work, median(ours, " ms"), "", other, figure(ratios(ours, theirs)), aim)
+        self.add("comparisons", work, median(ours, " ms"), "", other, figure(ratios(ours, theirs)))
 
     def compare_sized(self, work: str, size: int, ours: list[Round], against: str, theirs: list[Round]) -> None:
         """Compares rates that depend on the number of links."""
@@ -118,53 +122,72 @@ class Report:
 
 
 class Page:
-    """The figures on the page. They are all of one program, on one machine, with the same settings."""
+    """The tables on the page. Each is from one run, and the page names that run's build and machine."""
 
-    def __init__(self, stint: Path, size: int, rounds: int, seconds: int, is_new: bool) -> None:
-        """Unless `is_new`, it continues the saved run if that was of the same kind, or else changes nothing."""
-        self.kind = [hashlib.sha256(stint.read_bytes()).hexdigest(), machine(), size, rounds, seconds]
+    def __init__(self, stint: Path, rounds: int, seconds: int) -> None:
         self.setting = setting(stint, rounds, seconds)
-        self.steps: dict[str, list[list[str]]] = {}
-        self.may_write, self.is_written = is_new, False
-        if not is_new and SAVED.exists() and (saved := json.loads(SAVED.read_text()))["kind"] == self.kind:
-            self.setting, self.steps, self.may_write = saved["setting"], saved["steps"], True
+        self.measured: list[list[str]] = []
+        self.written: set[str] = set()
 
-    def update(self, step: str, report: Report) -> None:
-        """Replaces the rows of this step. One that failed before its first row keeps its place, and its old rows."""
-        self.steps[step] = report.rows or self.steps.get(step, [])
-        if not self.may_write or not report.rows:
-            return
-        SAVED.parent.mkdir(parents=True, exist_ok=True)
-        SAVED.write_text(json.dumps({"kind": self.kind, "setting": self.setting, "steps": self.steps}))
-        text = PAGE.read_text()
-        for name, block in self.blocks().items():
-            before, _, after = re.split(f"<!-- /?{name} -->", text)
-            text = f"{before}<!-- {name} -->\n\n{block}\n\n<!-- /{name} -->{after}"
-        PAGE.write_text(text)
+    def update(self, report: Report, finished: set[str]) -> None:
+        """Adds the rows of a step, and replaces the tables whose parts are all `finished`."""
+        self.measured += report.rows
+        for name, (heading, parts) in TABLES.items():
+            if name in self.written or not finished.issuperset(parts.split()):
+                continue
+            text = with_block(PAGE.read_text(), name, self.blocks()[name])
+            PAGE.write_text(with_block(text, "setting", self.runs(around(text, "setting")[1], heading)))
+            self.written.add(name)
         for (chart,) in self.rows("chart"):
             CHART.write_text(chart)
-        self.is_written = True
+
+    def runs(self, old: str, heading: str) -> str:
+        """The table of runs, in which `heading` now belongs to this run."""
+        runs: dict[str, list[str]] = {}
+        for line in old.strip().splitlines()[2:]:
+            headings, run = line.strip("| ").split(" | ")
+            runs[run] = [other for other in headings.split("; ") if other != heading]
+        runs.setdefault(self.setting, []).append(heading)
+        return table(["tables", "measured"], [["; ".join(headings), run] for run, headings in runs.items() if headings])
+
+    def outcome(self) -> list[str]:
+        """For each table that this run has rows for: whether it was written, or which parts it needs."""
+        return [
+            f'"{heading}" was ' + ("written" if name in self.written else f'not written: it needs PARTS="{parts}"')
+            for name, (heading, parts) in TABLES.items()
+            if self.rows(name)
+        ]
 
     def rows(self, place: str) -> list[list[str]]:
-        return [row[1:] for rows in self.steps.values() for row in rows if row[0] == place]
+        return [row[1:] for row in self.measured if row[0] == place]
 
     def blocks(self) -> dict[str, str]:
         """The text between each pair of marks."""
         results = {(work, size): result for work, size, result in self.rows("sizes")}
         works, sizes = (list(dict.fromkeys(key[index] for key in results)) for index in (0, 1))
         by_size = [[work, *(results.get((work, size), "not measured") for size in sizes)] for work in works]
-        heading = ["work", "Stint", "CPU, µs", "compared with", "ratio", "aim"]
+        heading = ["work", "Stint", "CPU, µs", "compared with", "ratio"]
+        places = ["members", "members, windows", "node", "node, windows"]
         return {
-            "setting": textwrap.fill(self.setting, 120),
             "comparisons": table(heading, self.rows("comparisons")),
-            "ordered": table(["work", "at", "Redis", "without windows", "with windows", "aim"], self.rows("ordered")),
+            "ordered": table(["work", "Redis", *places], self.rows("ordered")),
             "latency": table(["at 2,000 a second", "p50, ms", "p99, ms", "p99.9, ms"], self.rows("latency")),
             "sizes": table(["work", *sizes], by_size),
             "others": table(["what", "result"], self.rows("others")),
             "idle": table(["a node without traffic sends", "in an hour"], self.rows("idle")),
             "commands": table(["work", "time", "the command's peak memory"], self.rows("commands")),
-            "fleet": "".join(tables for (tables,) in self.rows("fleet")) or "Not measured.",
+            "fleet": "".join(tables for (tables,) in self.rows("fleet")),
         }
+
+
+def around(text: str, name: str) -> list[str]:
+    """The text before, between and after a pair of marks."""
+    return re.split(f"<!-- /?{name} -->", text)
+
+
+def with_block(text: str, name: str, block: str) -> str:
+    before, _, after = around(text, name)
+    return f"{before}<!-- {name} -->\n\n{block}\n\n<!-- /{name} -->{after}"
 
 
 def table(heading: list[str], rows: list[list[str]]) -> str:
@@ -197,6 +220,6 @@ def machine() -> str:
 
 def setting(stint: Path, rounds: int, seconds: int) -> str:
     return (
-        f"Measured on {datetime.date.today()} with Stint {version(stint, '--version')} "
+        f"{datetime.date.today()} with Stint {version(stint, '--version')} "
         f"(commit {output('git', 'describe', '--always', '--dirty')}), in {rounds} rounds of {seconds} s. {machine()}"
     )
