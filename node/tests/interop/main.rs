@@ -12,6 +12,7 @@ mod nginx;
 mod outages;
 mod patroni;
 mod pgbouncer;
+mod polling;
 mod python;
 mod redis_clients;
 mod shortener_clients;
