@@ -381,8 +381,8 @@ groups:
         annotations:
           summary: The allocators have no leader
           description: >-
-            Nodes receive no new IDs. Users notice nothing while reserved IDs last: 5 to 15 minutes by default, 22 to 52
-            s for Snowflake IDs. After that, requests to create links get 503. Redirects work.
+            Ordered, compact and periodic namespaces get 503. Other IDs and new links work while reserved IDs last: 5 to
+            15 minutes by default, 22 to 52 s for Snowflake IDs. Redirects work.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnoleader'
 
       # If one more member fails, there is no majority. Even then, the reserved IDs last for minutes, so this is a
@@ -490,7 +490,7 @@ groups:
         annotations:
           summary: "Namespaces that are paused after a restore: {{ $value }}"
           description: >-
-            They grant no IDs until an operator names a floor above all that were issued.
+            Requests for their IDs get 409, until an operator resumes them above all IDs that were issued.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnamespacepaused'
 
       # Looks back a day, because the counter starts again at 0 when the member restarts. The alert has no label

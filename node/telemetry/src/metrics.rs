@@ -140,7 +140,7 @@ impl Registry {
     /// Like [`Self::loss`], for work that has a metric of its own too.
     fn loss_also_in(&self, loss: Loss, own: Counter) -> Counter {
         let help = "Work that was dropped because a shared limit was reached or a server failed, such as `connections` \
-                    or `clicks`. The runbook lists all kinds under `StintWorkDropped`.";
+                    or `clicks`. docs/running/failures.md lists all kinds.";
         self.describe_counter("stint_dropped_total", help);
         self.losses.counter(loss, [self.counter("stint_dropped_total", &[("what", loss.name())]), own])
     }
