@@ -26,7 +26,7 @@ async fn polling_reports_each_new_link_and_each_click_once_also_beyond_the_first
     for agent in ["Googlebot/2.1", BROWSER, BROWSER] {
         client.get_with("/offer", &[("user-agent", agent), ("accept-language", "en")]).await;
     }
-    eventually("the clicks are counted", async || client.get("/api/v1/links/offer/stats").await.json()["people"] == 2)
+    eventually("the clicks are counted", async || client.get("/api/v1/links/offer/stats").await.json()["clicks"] == 2)
         .await;
     assert_eq!(poll().await, "opened https://sho.rt/offer 2\n");
     assert_eq!(poll().await, "");
