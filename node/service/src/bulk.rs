@@ -13,10 +13,10 @@ use parking_lot::Mutex;
 use stint_idgen::Key;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
-use stint_model::domain::permit::Denied;
+use stint_model::domain::permit::{Denied, Permit, WriteLinks};
 use stint_model::domain::short_domain::DomainId;
 use stint_tasks::shares::Share;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::name_locks::NameLocks;
 use crate::create::{Author, CreateError, CreateRequest, CreatedLink};
@@ -234,17 +234,20 @@ impl Bulk {
     }
 
     async fn update<D: Draft>(&self, request: &CreateRequest, mode: &RowMode) -> Result<Option<UpdatedRow>, D::Error> {
-        let _permit = self.updating.acquire().await;
-        self.check_available()?;
-        let writer = self.creator.writer::<D::Error>(&self.callers).await?;
+        let (_turn, writer) = self.turn_to_update::<D>().await?;
         Ok(self.links.update_row(request, mode, &writer).await?)
     }
 
     async fn foresee_taken_names<D: Draft>(&self, request: &CreateRequest) -> Result<(), D::Error> {
-        let _permit = self.updating.acquire().await;
-        self.check_available()?;
-        let writer = self.creator.writer::<D::Error>(&self.callers).await?;
+        let (_turn, writer) = self.turn_to_update::<D>().await?;
         Ok(self.links.foresee_taken_names(request, &writer).await?)
+    }
+
+    /// Waits for one of the [`UPDATED_TOGETHER`] turns, and then checks that the sender may still change links.
+    async fn turn_to_update<D: Draft>(&self) -> Result<(Option<SemaphorePermit<'_>>, Permit<WriteLinks>), D::Error> {
+        let turn = self.updating.acquire().await.ok();
+        self.check_available()?;
+        Ok((turn, self.creator.writer::<D::Error>(&self.callers).await?))
     }
 }
 

@@ -45,7 +45,7 @@ const FIELDS: [&str; 21] = [
 /// Predicts the outcome of each row of one input, given the rows before it.
 pub struct Forecast {
     options: Options,
-    /// Empty unless duplicates are checked.
+    /// The links that earlier rows update and, if duplicates are checked, the names that they take.
     claims: Claims,
 }
 

@@ -156,11 +156,10 @@ impl Search {
     /// The row's target, if it can be the short URL of a row.
     fn target(&self, row: &Row, domains: &Domains) -> Option<Address> {
         let link = request(row)?;
-        let url = link.text("url")?;
-        if let Some(path) = path_in(url) {
+        if let Some(path) = path_in(link.text("url")?) {
             return Some(internal(row, link.text("domain"), &decode(path)));
         }
-        let url: TargetUrl = url.parse().ok()?;
+        let url = link.target()?;
         if let Some((domain, name)) = domains.name_in(&url) {
             return Some(internal(row, domain.as_deref(), &name));
         }
