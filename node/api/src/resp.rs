@@ -31,6 +31,10 @@ use crate::http::server::LostConnections;
 const BUFFER: usize = 4096;
 /// The pause after a connection could not be accepted. The usual cause is too many open files.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// A connection that is being closed ends once its client has sent nothing for this long.
+const QUIET: Duration = Duration::from_millis(100);
+/// A connection that is being closed ends after this time, even if its client keeps sending.
+const LINGER: Duration = Duration::from_millis(500);
 
 /// What all connections share.
 pub struct RespServer {
@@ -113,8 +117,16 @@ impl RespServer {
                 read = stream.read_buf(&mut input) => if read? == 0 { break },
             }
         }
-        timeout(self.timeout, stream.shutdown()).await?
+        timeout(self.timeout, stream.shutdown()).await??;
+        Ok(timeout(LINGER, discard_input(stream, input)).await?)
     }
+}
+
+/// Reads until the client closes the connection or is quiet. If a socket is closed with unread input, the kernel resets
+/// the connection, and drops the answers that it hasn't sent yet.
+async fn discard_input(mut stream: impl AsyncRead + Unpin, mut buffer: Vec<u8>) {
+    buffer.resize(BUFFER, 0);
+    while let Ok(Ok(1..)) = timeout(QUIET, stream.read(&mut buffer)).await {}
 }
 
 /// Answers complete commands until `output` is full. Returns how many bytes of `input` they took.

@@ -1,5 +1,6 @@
 //! IDs over the Redis protocol, with the clients that people already have.
 
+mod closing;
 mod keys;
 mod like_redis;
 mod pipelines;
