@@ -11,7 +11,7 @@ async fn put(client: &Client, pattern: &str, action: &str) {
     assert_eq!(client.put(&format!("/api/v1/domains/{pattern}"), &json!({ "action": action })).await.status, 200);
 }
 
-async fn wait_for(client: &Client, code: &str, status: u16) {
+async fn wait_for_status(client: &Client, code: &str, status: u16) {
     eventually("the list applies", || async { client.get(&format!("/{code}")).await.status == status }).await;
 }
 
@@ -52,7 +52,7 @@ async fn all_nodes_block_a_domain_even_one_that_starts_without_the_primary() {
     let fleet = Fleet::start(FleetOptions { source: "postgres", replicas: 1, nodes: 2, synchronous: true }).await;
     let code = create(&fleet.client(1), EVIL).await;
     put(&fleet.client(0), ".evil.example", "block").await;
-    wait_for(&fleet.client(1), &code, 410).await;
+    wait_for_status(&fleet.client(1), &code, 410).await;
     fleet.primary.crash();
     let late = fleet.serve(3, &[("STINT_IDS__SOURCE", "postgres")]).await;
     late.client().get(&format!("/{code}")).await.problem(410, "target-blocked");
@@ -74,14 +74,14 @@ async fn files_are_read_again_when_they_change_unless_they_are_broken() {
     let code = create(&client, EVIL).await;
 
     replace(&blocked, "# A list\r\n::1 localhost\r\nnot a domain\r\n0.0.0.0\ta.example WWW.evil.example # why\r\n");
-    wait_for(&client, &code, 410).await;
+    wait_for_status(&client, &code, 410).await;
     create(&client, "first.example").await;
     let broken = async || node.admin().sample::<u8>("stint_domain_lists_broken").await;
     replace(&blocked, "<html>\n<h1>502 Bad Gateway</h1>\n");
     eventually("the metric shows it", || async { broken().await == Some(1) }).await;
     client.get(&format!("/{code}")).await.problem(410, "target-blocked");
     replace(&allowed, "*.evil.example");
-    wait_for(&client, &code, 302).await;
+    wait_for_status(&client, &code, 302).await;
     replace(&blocked, "");
     eventually("the file is repaired", || async { broken().await == Some(0) }).await;
 }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::support::fleet::Fleet;
 use crate::support::in_parallel;
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{Browser, TestNode};
 
 #[tokio::test]
@@ -39,13 +39,16 @@ async fn two_hundred_campaigns_are_exact_and_more_are_marked_as_cut() {
     let rows = |count: u64, people: u64| {
         json!((0..count).map(|n| json!({ "value": format!("{n:060}"), "people": people })).collect::<Vec<_>>())
     };
-    assert_eq!(wait_for(&client, "/api/v1/stats?limit=200", 1000, 0).await["groups"]["utm_campaign"], rows(200, 5));
+    assert_eq!(
+        wait_for_visits(&client, "/api/v1/stats?limit=200", 1000, 0).await["groups"]["utm_campaign"],
+        rows(200, 5)
+    );
     let last = format!("/api/v1/stats?campaign={:060}", 199);
     let stats = client.get(&last).await.json();
     assert_eq!(json!([stats["people"], stats["cut"], stats["groups"]["utm_source"]]), json!([5, null, rows(5, 1)]));
 
     in_parallel(8, (1000..1500).step_by(5), &click).await;
-    let groups = wait_for(&client, "/api/v1/stats", 1100, 0).await["groups"].take();
+    let groups = wait_for_visits(&client, "/api/v1/stats", 1100, 0).await["groups"].take();
     assert_eq!((&groups["utm_campaign"][0]["cut"], &groups["utm_source"][0]["cut"]), (&json!(true), &json!(null)));
     assert_eq!(client.get(&last).await.json()["cut"], true);
 }

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::support::Browser;
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 
 /// Shares statistics, and returns their path.
 async fn share(browser: &mut Browser, what: (&str, &str)) -> String {
@@ -26,7 +26,7 @@ async fn an_address_shows_only_its_own_clicks_and_nothing_after_it_was_revoked()
             .await;
             shop.get(&format!("/{alias}")).await;
         }
-        wait_for(&shop, "/api/v1/stats", 3, 0).await;
+        wait_for_visits(&shop, "/api/v1/stats", 3, 0).await;
         let stranger = browser.another();
         for (what, clicks) in [(("link", "hat"), 1), (("tag", "XMAS"), 2)] {
             let path = share(&mut browser, what).await;

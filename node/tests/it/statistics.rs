@@ -6,7 +6,7 @@ use http_body_util::BodyExt as _;
 use serde_json::json;
 
 use crate::support::fleet::{Fleet, FleetOptions, create_eventually};
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{Browser, DEADLINE, TestNode, away_from_midnight, eventually, faketime};
 
 const FIREFOX: (&str, &str) = ("user-agent", "Mozilla/5.0 (X11; Linux x86_64; rv:145.0) Gecko/20100101 Firefox/145.0");
@@ -43,7 +43,7 @@ async fn people_and_programs_are_counted_apart_and_only_people_who_agree_are_des
     for path in
         ["/api/v1/stats", "/api/v1/stats?tag=shop&tz=Asia/Kolkata&interval=hour&days=2", "/api/v1/stats?owner=all"]
     {
-        let stats = wait_for(&client, path, 5, 4).await;
+        let stats = wait_for_visits(&client, path, 5, 4).await;
         assert_eq!(stats["visitors"], 2, "{stats}");
         let expected = json!({
             "referrer": [{ "value": "", "people": 2 }, { "value": "news.example", "people": 1 }],
@@ -71,7 +71,7 @@ async fn codes_that_do_not_exist_have_a_list_of_their_own() {
     for path in ["/lost", "/lost", "/typo", "/favicon.ico"] {
         assert_eq!(visitor.get_with(path, &[FIREFOX]).await.status, 404);
     }
-    let stats = wait_for(&client, "/api/v1/stats/missing", 3, 0).await;
+    let stats = wait_for_visits(&client, "/api/v1/stats/missing", 3, 0).await;
     assert_eq!(stats["groups"]["code"], json!([{ "value": "lost", "people": 2 }, { "value": "typo", "people": 1 }]));
     assert_eq!(client.get("/api/v1/stats?owner=all").await.json()["people"], 0);
 }
@@ -82,7 +82,7 @@ async fn a_table_has_no_formulas() {
     let node = start().await;
     node.client().create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
     node.visitor().get_with("/sale?utm_source=%3DHYPERLINK(1)&utm_term=a%2Cb", &[FIREFOX]).await;
-    wait_for(&node.client(), "/api/v1/stats", 1, 0).await;
+    wait_for_visits(&node.client(), "/api/v1/stats", 1, 0).await;
     for path in ["/api/v1/stats?format=csv&days=1", "/api/v1/links/sale/stats?format=csv&days=1"] {
         let table = node.client().get(path).await;
         assert_eq!(table.header("content-type"), "text/csv; charset=utf-8");
@@ -136,7 +136,7 @@ async fn others_see_no_statistics_and_wrong_queries_are_refused() {
     let (admin, other) = (node.client(), node.client_of("other", &["links:read"]).await);
     admin.create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
     node.visitor().get("/sale").await;
-    wait_for(&admin, "/api/v1/stats", 1, 0).await;
+    wait_for_visits(&admin, "/api/v1/stats", 1, 0).await;
     assert_eq!(other.get("/api/v1/stats").await.json()["people"], 0, "these are its own links");
     for path in ["/api/v1/stats?owner=all", "/api/v1/stats?owner=1", "/api/v1/stats/missing"] {
         other.get(path).await.problem(403, "forbidden");
@@ -174,7 +174,7 @@ async fn markup_in_referrers_user_agents_and_campaigns_does_not_reach_a_page() {
     node.client().create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
     let headers = [("referer", "https://<xss>.example/<xss>"), ("user-agent", "Mozilla/5.0 (<xss>) <xss>/1.0")];
     node.visitor().get_with("/sale?utm_source=%3Cxss%3E&utm_campaign=%3Cxss%3E", &headers).await;
-    wait_for(&node.client(), "/api/v1/stats", 1, 0).await;
+    wait_for_visits(&node.client(), "/api/v1/stats", 1, 0).await;
     let browser = Browser::signed_in(&node.client(), &node.key).await;
     for path in ["/ui/statistics", "/ui/links/sale"] {
         let page = browser.open(path).await;
@@ -209,7 +209,7 @@ async fn a_day_of_requests_is_counted_exactly_in_each_time_zone_although_nodes_a
             client.head(&format!("/{alias}")).await;
         }
         counted += visits;
-        wait_for(&client, "/api/v1/stats", 2 * counted, 3 * counted).await;
+        wait_for_visits(&client, "/api/v1/stats", 2 * counted, 3 * counted).await;
         node.kill().await;
         if visits == 5 {
             fleet.redis.launch();
@@ -225,7 +225,7 @@ async fn a_day_of_requests_is_counted_exactly_in_each_time_zone_although_nodes_a
     ] {
         let path = format!("/api/v1/stats?until=2026-10-25&days=1&interval=hour&tz={zone}");
         let visits: u64 = hours.iter().map(|(_, visits)| visits).sum();
-        let stats = wait_for(&node.client(), &path, 2 * visits, 3 * visits).await;
+        let stats = wait_for_visits(&node.client(), &path, 2 * visits, 3 * visits).await;
         for &(hour, visits) in hours {
             assert_eq!(stats["intervals"][hour]["people"], 2 * visits, "{zone}: {stats}");
         }

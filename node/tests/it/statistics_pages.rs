@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::support::fleet::on_both_databases;
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{Browser, TestNode, away_from_midnight, in_parallel};
 
 /// The row of a panel, as the page has it.
@@ -28,7 +28,7 @@ async fn scans_are_counted_apart_and_their_marker_reaches_no_target() {
     }
     client.get_with("/plain?_qr", &[("sec-gpc", "1")]).await;
     client.get_with("/plain?_qr", &[("user-agent", "Googlebot")]).await;
-    let stats = wait_for(&client, "/api/v1/stats?group=via", 6, 1).await;
+    let stats = wait_for_visits(&client, "/api/v1/stats?group=via", 6, 1).await;
     assert_eq!(stats["groups"], json!({ "via": [{ "value": "qr", "people": 4 }] }));
     let page = Browser::signed_in(&client, &node.key).await.open("/ui/statistics").await;
     assert!(page.text().lines().any(row("Scans", 4)) && page.text().lines().any(row("Other clicks", 2)), "{page:?}");
@@ -56,7 +56,7 @@ async fn the_page_of_a_campaign_has_only_its_own_sources() {
         ] {
             shop.get(&format!("/sale?{query}")).await;
         }
-        wait_for(&shop, "/api/v1/stats", 5, 0).await;
+        wait_for_visits(&shop, "/api/v1/stats", 5, 0).await;
         for address in ["statistics?tz=UTC", "statistics?tz=Asia/Tokyo&period=today", "links/sale?tz=America/Lima"] {
             let page = browser.open(&format!("/ui/{address}&campaign=XMAS")).await;
             let text = page.text().to_lowercase();
@@ -79,7 +79,7 @@ async fn a_saved_table_adds_up_as_its_page_does_and_has_every_link() {
         client.get_with(&format!("/link-{n}"), &[("referer", site)]).await
     })
     .await;
-    wait_for(&client, "/api/v1/stats", 120, 0).await;
+    wait_for_visits(&client, "/api/v1/stats", 120, 0).await;
     let table = browser.open("/ui/statistics?format=csv").await;
     for row in [r#""utm_campaign","xmas","120""#, r#""referrer","Facebook","120""#] {
         assert!(table.text().contains(row), "{row}: {}", table.text());

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::fleet::on_both_databases;
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{Browser, Client, TestNode, in_parallel};
 
 async fn click(client: &Client, path: &str, times: usize) {
@@ -28,7 +28,7 @@ async fn a_tag_that_is_added_later_has_the_earlier_clicks_of_its_links() {
             shop.create(&json!({ "url": "https://example.com/", "alias": alias, "tags": tags })).await;
             click(&shop, &format!("/{alias}"), clicks).await;
         }
-        wait_for(&shop, "/api/v1/stats", 7, 0).await;
+        wait_for_visits(&shop, "/api/v1/stats", 7, 0).await;
         assert_eq!(shop.patch("/api/v1/links/scarf", &json!({ "tags": ["xmas"] })).await.status, 200);
         let stats = shop.get("/api/v1/stats?group=code,tag&interval=month&days=800&tz=Asia/Kolkata").await.json();
         assert_eq!([group(&stats, "code"), group(&stats, "tag")], ["scarf=5 hat=2", "xmas=5 Xmas=2"]);
@@ -49,13 +49,13 @@ async fn among_over_a_thousand_links_the_best_of_the_period_are_found_and_counte
         let old = |n| json!({ "url": "https://example.com/", "alias": format!("old-{n}"), "tags": ["old"], "restore": { "clicks": 9 } });
         assert_eq!(shop.post("/api/v1/links/bulk", &(0..1100).map(old).collect()).await.status, 200);
         in_parallel(8, 0..150, async |n| click(&shop, &format!("/old-{n}"), 1).await).await;
-        wait_for(&shop, "/api/v1/stats", 150, 0).await;
+        wait_for_visits(&shop, "/api/v1/stats", 150, 0).await;
         for (alias, clicks) in [("late", 4), ("later", 3)] {
             shop.create(&json!({ "url": "https://example.com/", "alias": alias, "tags": ["new"] })).await;
             click(&shop, &format!("/{alias}"), clicks).await;
         }
         for (client, owner) in [(&shop, ""), (&admin, "&owner=all")] {
-            let stats = wait_for(client, &format!("/api/v1/stats?group=code&limit=2{owner}"), 157, 0).await;
+            let stats = wait_for_visits(client, &format!("/api/v1/stats?group=code&limit=2{owner}"), 157, 0).await;
             assert_eq!((&*group(&stats, "code"), &stats["partial"]), ("late=4 later=3", &json!(true)));
         }
         assert_eq!(group(&shop.get("/api/v1/stats?group=tag").await.json(), "tag"), "old=150 new=7");
@@ -110,7 +110,7 @@ async fn the_campaign_of_the_target_counts_unless_the_short_url_has_its_own() {
     for path in ["/plain", "/plain?utm_campaign=private"] {
         client.get_with(path, &[("dnt", "1")]).await;
     }
-    let stats = wait_for(&client, "/api/v1/stats", 7, 0).await;
+    let stats = wait_for_visits(&client, "/api/v1/stats", 7, 0).await;
     let groups = ["utm_campaign", "utm_source", "utm_term"].map(|name| group(&stats, name));
     assert_eq!(groups, ["xmas=4 Xmas=1 german=1", "mail=4 poster=1", ""]);
 }
@@ -128,7 +128,7 @@ async fn only_a_trusted_proxy_names_the_country_for_statistics_and_rules() {
         for value in ["at", "XX", "T1", "<b>"] {
             client.get_with("/sale", &[("cf-ipcountry", value)]).await;
         }
-        assert_eq!(group(&wait_for(&client, "/api/v1/stats", 5, 0).await, "country"), countries);
+        assert_eq!(group(&wait_for_visits(&client, "/api/v1/stats", 5, 0).await, "country"), countries);
     }
 }
 
@@ -141,19 +141,19 @@ async fn a_reset_takes_a_links_clicks_out_of_all_sums_and_leaves_the_others() {
             shop.create(&json!({ "url": url, "alias": alias, "max_visits": 9 })).await;
             click(&shop, &format!("/{alias}"), clicks).await;
         }
-        wait_for(&shop, "/api/v1/stats", 5, 0).await;
+        wait_for_visits(&shop, "/api/v1/stats", 5, 0).await;
         let page = browser.submit_and_follow("/ui/links/test/reset", &[]).await;
         assert!(page.text().contains("No click was counted yet"), "{}", page.text());
         let link = shop.get("/api/v1/links/test/stats").await.json();
         assert_eq!((&link["clicks"], &link["days"], &link["visits"]), (&json!(0), &json!([]), &json!(3)));
         for (client, query) in [(&shop, "interval=day"), (&shop, "interval=hour&days=2"), (&admin, "owner=all")] {
-            let stats = wait_for(client, &format!("/api/v1/stats?group=code,utm_campaign&{query}"), 2, 0).await;
+            let stats = wait_for_visits(client, &format!("/api/v1/stats?group=code,utm_campaign&{query}"), 2, 0).await;
             assert_eq!([group(&stats, "code"), group(&stats, "utm_campaign")], ["real=2"; 2], "{query}");
         }
         click(&shop, "/test", 1).await;
-        wait_for(&shop, "/api/v1/stats", 3, 0).await;
+        wait_for_visits(&shop, "/api/v1/stats", 3, 0).await;
         assert_eq!(shop.delete("/api/v1/links/real/stats").await.status, 204);
-        assert_eq!(group(&wait_for(&shop, "/api/v1/stats?group=code", 1, 0).await, "code"), "test=1");
+        assert_eq!(group(&wait_for_visits(&shop, "/api/v1/stats?group=code", 1, 0).await, "code"), "test=1");
     })
     .await;
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Client, eventually};
 
 /// Waits until the statistics at `path` have this many people and bots, and returns them.
-pub(crate) async fn wait_for(client: &Client, path: &str, people: u64, bots: u64) -> Value {
+pub(crate) async fn wait_for_visits(client: &Client, path: &str, people: u64, bots: u64) -> Value {
     let read = async || client.get(path).await.json();
     eventually("the visits are counted", || async {
         let stats = read().await;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::chromium::Chromium;
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{Client, TestNode};
 
 const IPHONE: (&str, &str) = (
@@ -60,7 +60,7 @@ async fn the_form_gives_every_target_the_campaign_and_a_pasted_one_replaces_it()
         "https://example.com/b?utm_campaign=winter&x=1",
     ];
     assert_eq!(arrivals(&node.visitor()).await, winter);
-    let stats = wait_for(&node.client(), "/api/v1/stats", 8, 0).await;
+    let stats = wait_for_visits(&node.client(), "/api/v1/stats", 8, 0).await;
     let campaigns = json!([{ "value": "autumn", "people": 4 }, { "value": "winter", "people": 4 }]);
     assert_eq!(stats["groups"]["utm_campaign"], campaigns, "{stats}");
     assert_eq!(browser.end(&[]).await, [""; 0]);
@@ -79,7 +79,7 @@ async fn rules_from_the_api_keep_their_bytes_count_for_the_campaign_and_get_it_o
     browser.press("Save").await;
     browser.sees("Saved").await;
     assert_eq!(arrivals(&node.visitor()).await, [url, url, german, url]);
-    let stats = wait_for(&node.client(), "/api/v1/stats", 4, 0).await;
+    let stats = wait_for_visits(&node.client(), "/api/v1/stats", 4, 0).await;
     assert_eq!(stats["groups"]["utm_campaign"], json!([{ "value": "autumn", "people": 4 }]), "{stats}");
 
     browser.tick("Leave these targets as they are").await;

@@ -8,7 +8,7 @@ use jiff::{Span, Timestamp, ToSpan as _};
 use serde_json::{Value, json};
 
 use crate::chromium::Chromium;
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{Program, faketime, in_parallel};
 
 const LINKS: usize = 318;
@@ -86,7 +86,7 @@ async fn replay(dir: &Path, clicks: &[Click]) -> Program {
         .await;
     }
     set_clock(&clock, clicks[clicks.len() - 1].0 + 9.hours());
-    wait_for(&client, "/api/v1/stats", clicks.len() as u64, 0).await;
+    wait_for_visits(&client, "/api/v1/stats", clicks.len() as u64, 0).await;
     program
 }
 

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::chromium::Chromium;
 use crate::support::TestNode;
 use crate::support::short_domains::{GO, link, visit};
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 
 pub(super) async fn signed_in(node: &TestNode) -> Chromium {
     let browser = Chromium::start(&node.node.public_url).await;
@@ -36,12 +36,12 @@ async fn a_campaign_has_its_clicks_and_sources_or_says_that_it_may_lack_some() {
     for n in 0..200 {
         click(n / 5, n % 5).await;
     }
-    wait_for(&admin, "/api/v1/stats", 200, 0).await;
+    wait_for_visits(&admin, "/api/v1/stats", 200, 0).await;
     assert_eq!(figures().await, "5 1 1 1 1 1");
     for n in 40..340 {
         click(n, 0).await;
     }
-    wait_for(&admin, "/api/v1/stats", 500, 0).await;
+    wait_for_visits(&admin, "/api/v1/stats", 500, 0).await;
     assert_eq!(figures().await, "5+ 1+ 1+ 1+ 1+ 1+");
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

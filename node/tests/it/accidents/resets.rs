@@ -8,7 +8,7 @@ use stint_model::domain::statistics::tally::Tally;
 
 use super::{comes_to, finds, sql};
 use crate::support::fleet::{Fleet, create, on_both_databases};
-use crate::support::statistics::wait_for;
+use crate::support::statistics::wait_for_visits;
 use crate::support::{away_from_midnight, in_parallel};
 
 #[tokio::test]
@@ -22,7 +22,7 @@ async fn after_hand_overs_each_team_loses_exactly_the_clicks_that_it_got() {
         let code = create(&teams[0], "https://example.com/moves").await;
         let path = format!("/api/v1/links/{code}");
         click(&code, 1).await;
-        wait_for(&teams[0], "/api/v1/stats", 21, 0).await;
+        wait_for_visits(&teams[0], "/api/v1/stats", 21, 0).await;
         for (team, clicks) in [("b", 2), ("a", 4), ("c", 8)] {
             assert_eq!(admin.put(&format!("{path}/owner"), &json!({ "owner": team })).await.status, 200);
             click(&code, clicks).await;
@@ -32,12 +32,12 @@ async fn after_hand_overs_each_team_loses_exactly_the_clicks_that_it_got() {
             admin.patch(&path, &json!({ "title": number.to_string() })).await;
         }
         for (team, clicks) in teams.iter().zip([25, 22, 28]) {
-            wait_for(team, "/api/v1/stats", clicks, 0).await;
+            wait_for_visits(team, "/api/v1/stats", clicks, 0).await;
         }
         for _ in 0..2 {
             assert_eq!(teams[2].delete(&format!("{path}/stats")).await.status, 204);
             for team in &teams {
-                wait_for(team, "/api/v1/stats", 20, 0).await;
+                wait_for_visits(team, "/api/v1/stats", 20, 0).await;
             }
         }
     })
