@@ -31,9 +31,7 @@ use crate::http::server::LostConnections;
 const BUFFER: usize = 4096;
 /// The pause after a connection could not be accepted. The usual cause is too many open files.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
-/// A connection that is being closed ends once its client has sent nothing for this long.
-const QUIET: Duration = Duration::from_millis(100);
-/// A connection that is being closed ends after this time, even if its client keeps sending.
+/// How long a connection that is being closed waits for its client to close the other side.
 const LINGER: Duration = Duration::from_millis(500);
 
 /// What all connections share.
@@ -47,6 +45,8 @@ pub struct RespServer {
     pub lost: LostConnections,
     /// The timeout for authenticating, and for each write to the client.
     pub timeout: Duration,
+    /// How long a stop may take.
+    pub deadline: Duration,
     /// Cancelled when the server must stop.
     pub stopping: CancellationToken,
 }
@@ -118,15 +118,13 @@ impl RespServer {
             }
         }
         timeout(self.timeout, stream.shutdown()).await??;
-        Ok(timeout(LINGER, discard_input(stream, input)).await?)
+        // If a socket is closed while its client still sends, the kernel resets the connection, and drops the answers
+        // that it hasn't sent yet. A client whose last command is `QUIT` has finished, and frees its place at once.
+        if self.stopping.is_cancelled() || !input.is_empty() {
+            timeout(LINGER.min(self.deadline), tokio::io::copy(&mut stream, &mut tokio::io::sink())).await??;
+        }
+        Ok(())
     }
-}
-
-/// Reads until the client closes the connection or is quiet. If a socket is closed with unread input, the kernel resets
-/// the connection, and drops the answers that it hasn't sent yet.
-async fn discard_input(mut stream: impl AsyncRead + Unpin, mut buffer: Vec<u8>) {
-    buffer.resize(BUFFER, 0);
-    while let Ok(Ok(1..)) = timeout(QUIET, stream.read(&mut buffer)).await {}
 }
 
 /// Answers complete commands until `output` is full. Returns how many bytes of `input` they took.

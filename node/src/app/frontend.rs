@@ -116,7 +116,8 @@ impl Ports {
                 transactions: TransactionMemory::new(registry.loss(Loss::Requests)),
             };
             let lost = LostConnections::new(registry, Loss::Connections);
-            let server = RespServer { commands, tls, max_connections, lost, timeout, stopping: api.stopping.clone() };
+            let (deadline, stopping) = (frontend.deadline, api.stopping.clone());
+            let server = RespServer { commands, tls, max_connections, lost, timeout, deadline, stopping };
             frontend.servers.start(RESP_PORT, server.serve(listener));
         }
         Ok(frontend)

@@ -48,3 +48,14 @@ async fn a_client_that_is_still_sending_a_refused_command_learns_the_reason() {
     stream.read_to_string(&mut answer).await.unwrap();
     assert!(answer.starts_with("-ERR Protocol error") && answer.contains("at most 1024 bytes"), "{answer}");
 }
+
+#[tokio::test]
+async fn quit_frees_its_place_even_if_the_client_keeps_its_socket() {
+    let (_node, address) = start(&[("http.max_connections", "4")]).await;
+    let mut kept = Vec::new();
+    for _ in 0..20 {
+        let mut redis = RespClient::connect(&address).await.unwrap();
+        assert_eq!([redis.ask("QUIT").await, redis.answer().await], ["+OK", ""]);
+        kept.push(redis);
+    }
+}
