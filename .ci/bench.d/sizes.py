@@ -74,6 +74,12 @@ def connections(fleet: Fleet) -> None:
         print(f"an open connection after a redirect: {(memory[-1] - memory[0]) / CONNECTIONS:.0f} bytes")
 
 
+def print_row_sizes(fleet: Fleet, *tables: str) -> None:
+    for table in tables:
+        size = number(fleet, f"SELECT pg_total_relation_size('{table}') / count(*) FROM {table}")
+        print(f"a row of {table}, with its indexes: {size:.0f} bytes")
+
+
 def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
@@ -85,9 +91,7 @@ def main() -> None:
         search_index(fleet)
         redis_and_clicks(fleet)
         connections(fleet)
-        for table in ("link_search", "click_days", "click_quarters", "click_totals"):
-            size = number(fleet, f"SELECT pg_total_relation_size('{table}') / count(*) FROM {table}")
-            print(f"a row of {table}, with its indexes: {size:.0f} bytes")
+        print_row_sizes(fleet, "link_search", "click_days", "click_quarters", "click_totals")
 
 
 if __name__ == "__main__":
