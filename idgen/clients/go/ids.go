@@ -42,9 +42,12 @@ const (
 	// Enough for that many IDs, even if each has its own range.
 	maxAnswerBytes = 8 << 20
 	foreignAnswer  = "the answer isn't Stint's: check the address and the proxy"
+	misdirected    = "the answer is for another namespace: check the proxy"
 	invalidKey     = "the API key contains a line break or another character that isn't printable ASCII"
 	// The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses numbers.
 	slots = 16
+	// Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
+	reservedSlots = 4
 	// How long a connection is reused. Some proxies close theirs after 5 seconds.
 	maxIdle = 4 * time.Second
 )
@@ -112,6 +115,7 @@ type IDs struct {
 	cancel  context.CancelFunc // ends this context
 	// Whether Stint has said that these IDs can't be reserved. Used only by the goroutine that requests IDs.
 	isOnDemand bool
+	hasRanges  bool // whether it has ever received any; the same
 
 	mutex        sync.Mutex
 	changed      chan struct{} // closed and replaced to wake all waiting calls
@@ -130,10 +134,11 @@ type IDs struct {
 
 // cluster is what all namespaces of a client share: the servers, and the slots for requests.
 type cluster struct {
-	slots     chan struct{}     // has an element for each slot in use
-	transport http.RoundTripper // nil means http.DefaultTransport
-	mutex     sync.Mutex        // guards the fields of the servers
-	servers   []*server         // in random order
+	slots           chan struct{}     // has an element for each slot in use
+	unreservedSlots chan struct{}     // a namespace without ranges first needs one of these
+	transport       http.RoundTripper // nil means http.DefaultTransport
+	mutex           sync.Mutex        // guards the fields of the servers
+	servers         []*server         // in random order
 }
 
 // server is what all namespaces of a client know about a server.
@@ -141,7 +146,7 @@ type server struct {
 	url      string
 	http     *http.Client    // nil until the server is chosen
 	pool     *http.Transport // nil if connections aren't reused
-	requests int             // in progress
+	requests map[bool]int    // in progress, by whether their namespace has received ranges
 	// When the newest request began that got IDs, that got any answer, and that got none.
 	issued, answered, unanswered time.Time
 }
@@ -183,9 +188,10 @@ func New(config Config) *IDs {
 	if len(config.Servers) == 0 {
 		panic("stint: Config.Servers is empty")
 	}
-	shared := &cluster{slots: make(chan struct{}, slots)}
+	shared := &cluster{slots: make(chan struct{}, slots), unreservedSlots: make(chan struct{}, slots-reservedSlots)}
 	for _, i := range newRandom().Perm(len(config.Servers)) {
-		shared.servers = append(shared.servers, &server{url: strings.TrimRight(config.Servers[i], "/") + "/api/v1/ids"})
+		url := strings.TrimRight(config.Servers[i], "/") + "/api/v1/ids"
+		shared.servers = append(shared.servers, &server{url: url, requests: map[bool]int{}})
 	}
 	return newIDs(config, shared)
 }
@@ -405,7 +411,7 @@ func (ids *IDs) request(count, needed int) {
 	for _, each := range ids.routes {
 		each.reset()
 	}
-	held := slot{cluster: ids.cluster}
+	held := slot{cluster: ids.cluster, hasRanges: ids.hasRanges}
 	defer held.release()
 	for held.wait(ids.closing, ids.routes) {
 		began := time.Now()
@@ -420,12 +426,12 @@ func (ids *IDs) request(count, needed int) {
 			}
 			continue
 		}
-		next := ids.cluster.choose(ids.routes)
+		next := ids.cluster.choose(ids.routes, ids.hasRanges)
 		if next == nil {
 			continue
 		}
 		ranges, retryAfter, err := ids.post(next.server, asked)
-		ids.cluster.record(next.server, began, err)
+		ids.cluster.record(next.server, ids.hasRanges, began, err)
 		refused, isRefused := err.(*RefusedError)
 		isConflict := isRefused && refused.Status == http.StatusConflict
 		if isConflict && refused.Type == "ids-not-reservable" && !ids.isOnDemand {
@@ -523,6 +529,7 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 	for _, received := range ranges {
 		ids.left += int((received.End - received.Start) / received.Step)
 	}
+	ids.hasRanges = ids.hasRanges || len(ranges) > 0
 	ids.refusal, ids.failure = refused, errNoAnswer
 	if refused != nil {
 		ids.refusedUntil = time.Now().Add(time.Second)
@@ -538,7 +545,7 @@ func (ids *IDs) post(to *server, count int) ([]idRange, time.Duration, error) {
 	defer cancel()
 	form, read := "ranges", rangesOf
 	if ids.isOnDemand {
-		form, read = "string", func(text []byte) []idRange { return singlesOf(text, count) }
+		form, read = "string", func(answer issuedIDs) []idRange { return singlesOf(answer, count) }
 	}
 	body, err := json.Marshal(map[string]any{"namespace": ids.config.Namespace, "count": count, "as": form})
 	if err != nil {
@@ -567,8 +574,14 @@ func (ids *IDs) post(to *server, count int) ([]idRange, time.Duration, error) {
 		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", url)
 	}
 	status := response.StatusCode
-	if ranges := read(text); status == http.StatusOK && len(ranges) > 0 {
-		return ranges, 0, nil
+	var answer issuedIDs
+	if status == http.StatusOK && json.Unmarshal(text, &answer) == nil {
+		if answer.Namespace != nil && *answer.Namespace != ids.config.Namespace {
+			return nil, 0, fmt.Errorf("%s: %s", url, misdirected)
+		}
+		if ranges := read(answer); len(ranges) > 0 {
+			return ranges, 0, nil
+		}
 	}
 	refused := ids.problem(status, text)
 	if status < 300 || status >= 500 || status == 408 || status == 425 || status == 429 {
@@ -602,8 +615,9 @@ func (ids *IDs) withoutKey(text string) string {
 
 // slot is a refill's permission to send requests.
 type slot struct {
-	cluster *cluster
-	uses    int // the attempts since it was acquired; 0 if it isn't held
+	cluster   *cluster
+	hasRanges bool // whether the namespace may use a reserved slot
+	uses      int  // the attempts since it was acquired; 0 if it isn't held
 }
 
 // wait waits until a server is due and the slot is held. It returns false if the client is closed.
@@ -625,6 +639,9 @@ func (s *slot) wait(closing context.Context, routes []*route) bool {
 		s.release()
 	}
 	if s.uses == 0 {
+		if !s.hasRanges {
+			s.cluster.unreservedSlots <- struct{}{}
+		}
 		s.cluster.slots <- struct{}{}
 	}
 	s.uses++
@@ -634,12 +651,15 @@ func (s *slot) wait(closing context.Context, routes []*route) bool {
 func (s *slot) release() {
 	if s.uses > 0 {
 		<-s.cluster.slots
+		if !s.hasRanges {
+			<-s.cluster.unreservedSlots
+		}
 	}
 	s.uses = 0
 }
 
 // choose returns the best server that is due for a namespace, or nil. For a server, record must follow.
-func (c *cluster) choose(routes []*route) *route {
+func (c *cluster) choose(routes []*route, hasRanges bool) *route {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	now, anyAnswers := time.Now(), false
@@ -648,8 +668,8 @@ func (c *cluster) choose(routes []*route) *route {
 	}
 	best := routes[0]
 	for _, each := range routes {
-		// One request at a time finds out whether a silent server is back. More could fill all slots.
-		if anyAnswers && each.isSilent() && each.requests > 0 {
+		// One request of each kind finds out whether a silent server is back. More could fill all slots.
+		if anyAnswers && each.isSilent() && each.requests[hasRanges] > 0 {
 			each.due = later(each.due, now.Add(100*time.Millisecond))
 		}
 		if each.isBetterThan(best) {
@@ -662,14 +682,14 @@ func (c *cluster) choose(routes []*route) *route {
 	if best.http == nil { // Not in New, because a program may change http.DefaultTransport after that.
 		best.createClient(c.transport)
 	}
-	best.requests++
+	best.requests[hasRanges]++
 	return best
 }
 
-func (c *cluster) record(asked *server, began time.Time, err error) {
+func (c *cluster) record(asked *server, hasRanges bool, began time.Time, err error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	asked.requests--
+	asked.requests[hasRanges]--
 	if _, isSilence := err.(silence); isSilence {
 		asked.unanswered = later(asked.unanswered, began)
 	} else {
@@ -713,6 +733,9 @@ func (s *server) createClient(transport http.RoundTripper) {
 // isSilent is false if a later request was answered, because then only one namespace was slow.
 func (s *server) isSilent() bool { return s.unanswered.After(s.answered) }
 
+// isBusy is true if the server has half of the slots. It may have just frozen, so the other half goes elsewhere.
+func (s *server) isBusy() bool { return s.requests[false]+s.requests[true] >= slots/2 }
+
 // reset begins a refill. Failures of earlier ones count only while their pause lasts.
 func (r *route) reset() {
 	r.failure, r.refusals = nil, 0
@@ -728,9 +751,8 @@ func (r *route) isBetterThan(other *route) bool {
 	if r.isSilent() != other.isSilent() {
 		return other.isSilent()
 	}
-	// A server that has half of the slots may have just frozen, so the other half goes elsewhere.
-	if isBusy := r.requests >= slots/2; isBusy != (other.requests >= slots/2) {
-		return !isBusy
+	if r.isBusy() != other.isBusy() {
+		return other.isBusy()
 	}
 	return r.issued.After(other.issued)
 }
@@ -742,14 +764,15 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
+// issuedIDs is the body of a successful answer.
+type issuedIDs struct {
+	Namespace *string
+	Ranges    []struct{ Start, End, Step *uint64 }
+	IDs       []string
+}
+
 // rangesOf returns the ranges of an answer, or none unless all are valid.
-func rangesOf(text []byte) (ranges []idRange) {
-	var answer struct {
-		Ranges []struct{ Start, End, Step *uint64 }
-	}
-	if json.Unmarshal(text, &answer) != nil {
-		return nil
-	}
+func rangesOf(answer issuedIDs) (ranges []idRange) {
 	for _, part := range answer.Ranges {
 		step := uint64(1)
 		if part.Step != nil {
@@ -768,9 +791,8 @@ func rangesOf(text []byte) (ranges []idRange) {
 }
 
 // singlesOf returns a range for each ID of an answer, or none unless it has count decimal strings.
-func singlesOf(text []byte, count int) (ranges []idRange) {
-	var answer struct{ IDs []string }
-	if json.Unmarshal(text, &answer) != nil || len(answer.IDs) != count {
+func singlesOf(answer issuedIDs, count int) (ranges []idRange) {
+	if len(answer.IDs) != count {
 		return nil
 	}
 	for _, decimal := range answer.IDs {

@@ -23,10 +23,15 @@ const MAX_COUNT = 100_000;
 const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
 // The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
 const SLOTS = 16;
+// Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
+const RESERVED_SLOTS = 4;
 const MAX_IDLE = 4_000; // milliseconds for which a connection is reused; some proxies close theirs after 5 s
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
+const MISDIRECTED = 'the answer is for another namespace: check the proxy';
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
+
+let closingHeaders = { Connection: 'close' }; // none if `fetch` refuses this one
 
 /** Stint refused to issue IDs, and will refuse again until somebody fixes the cause. */
 export class Refused extends Error {
@@ -51,7 +56,7 @@ export class Unavailable extends Error {
 
 /** What all namespaces of a client know about a server. */
 class Server {
-  requests = 0; // in progress
+  requests = { false: 0, true: 0 }; // in progress, by whether their namespace has received ranges
   // When the newest request began that got IDs, that got any answer, and that got none.
   issued = 0;
   answered = 0;
@@ -71,7 +76,7 @@ class Server {
 
   /** A server that has half of the slots may have just frozen, so the other half goes elsewhere. */
   get isBusy() {
-    return this.requests >= SLOTS / 2;
+    return this.requests.false + this.requests.true >= SLOTS / 2;
   }
 
   /** If a later request was answered, then only one namespace was slow. */
@@ -80,12 +85,13 @@ class Server {
   }
 
   /**
+   * @param {boolean} hasRanges
    * @param {number} began
    * @param {boolean} isAnswered
    * @param {boolean} hasIds
    */
-  record(began, isAnswered, hasIds) {
-    this.requests -= 1;
+  record(hasRanges, began, isAnswered, hasIds) {
+    this.requests[hasRanges] -= 1;
     if (isAnswered) this.answered = Math.max(this.answered, began);
     else this.unanswered = Math.max(this.unanswered, began);
     if (hasIds) this.hasFailed = false;
@@ -99,13 +105,34 @@ class Server {
   }
 }
 
+/** A fair semaphore. */
+class Slots {
+  #free;
+  /** @type {(() => void)[]} */
+  #queue = [];
+
+  /** @param {number} count */
+  constructor(count) {
+    this.#free = count;
+  }
+
+  async acquire() {
+    if (this.#free > 0) this.#free -= 1;
+    else await new Promise((grant) => this.#queue.push(grant));
+  }
+
+  release() {
+    if (this.#queue.length > 0) this.#queue.shift()();
+    else this.#free += 1;
+  }
+}
+
 /** What all namespaces of a client share: the servers, and the slots for requests. */
 class Cluster {
   /** @type {Server[]} in random order */
   servers = [];
-  #freeSlots = SLOTS;
-  /** @type {(() => void)[]} */
-  #queue = [];
+  slots = new Slots(SLOTS);
+  unreservedSlots = new Slots(SLOTS - RESERVED_SLOTS); // A namespace without ranges first needs one of these.
 
   /**
    * @param {string | readonly string[]} urls
@@ -119,34 +146,25 @@ class Cluster {
     if (this.servers.length === 0) throw new TypeError('there must be at least one server');
   }
 
-  async acquireSlot() {
-    if (this.#freeSlots > 0) this.#freeSlots -= 1;
-    else await new Promise((grant) => this.#queue.push(grant));
-  }
-
-  releaseSlot() {
-    if (this.#queue.length > 0) this.#queue.shift()();
-    else this.#freeSlots += 1;
-  }
-
   /**
    * Returns the best server that is due for a namespace. Its `record` must follow.
    *
    * @param {Map<Server, number>} due
+   * @param {boolean} hasRanges
    * @returns {Server | undefined}
    */
-  choose(due) {
+  choose(due, hasRanges) {
     const now = performance.now();
     const anyAnswers = this.servers.some((server) => !server.isSilent);
     for (const [server, time] of due) {
-      // One request at a time finds out whether a silent server is back. More could fill all slots.
-      if (anyAnswers && server.isSilent && server.requests > 0) due.set(server, Math.max(time, now + 100));
+      // One request of each kind finds out whether a silent server is back. More could fill all slots.
+      if (anyAnswers && server.isSilent && server.requests[hasRanges] > 0) due.set(server, Math.max(time, now + 100));
     }
     const order = (a, b) =>
       due.get(a) - due.get(b) || a.isSilent - b.isSilent || a.isBusy - b.isBusy || b.issued - a.issued;
     const [best] = [...this.servers].sort(order);
     if (due.get(best) > now) return undefined;
-    best.requests += 1;
+    best.requests[hasRanges] += 1;
     return best;
   }
 }
@@ -166,12 +184,15 @@ export class Ids {
   #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
   #calls = new Set(); // { id, sendBy } of each call that waits, the oldest first
   #isOnDemand = false; // whether Stint has said that these IDs can't be reserved
+  #hasRanges = false; // whether it has ever received any
   #maxCount = MAX_COUNT;
   #left = 0;
   #size = 10; // of the last request
   #used = 0;
   #usedSince = performance.now();
   #isRefilling = false;
+  #isWanted = false; // whether a call has found few IDs left, since the refill's last failure
+  #resume; // continues a refill that waits for the next call
   #isClosed = false;
   #refusal;
   #refusedUntil = 0;
@@ -249,7 +270,10 @@ export class Ids {
     if (range.left === 0) this.#ranges.pop();
     this.#left -= 1;
     this.#used += 1;
-    if (!this.#isRefilling && (this.#left <= this.#size / 2 || isAging)) this.#refill();
+    if (!this.#isWanted && (this.#left <= this.#size / 2 || isAging)) {
+      this.#refill();
+      this.#isWanted = this.#isRefilling;
+    }
     return id;
   }
 
@@ -288,6 +312,7 @@ export class Ids {
 
   /** Requests more IDs in the background, unless a request is in progress or was just refused. */
   #refill() {
+    this.#resume?.();
     const now = performance.now();
     if (this.#isRefilling || now < this.#refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
@@ -318,7 +343,12 @@ export class Ids {
         for (const [server, due] of this.#due) this.#due.set(server, Math.max(due, began + 20));
         continue;
       }
-      const server = this.#cluster.choose(this.#due);
+      if (this.#calls.size === 0 && !this.#isWanted) {
+        await this.#waitForCall();
+        continue;
+      }
+      const hasRanges = this.#hasRanges;
+      const server = this.#cluster.choose(this.#due, hasRanges);
       if (!server) continue;
       let ranges = [];
       let retryAfter = 0;
@@ -327,7 +357,7 @@ export class Ids {
       try {
         const answer = await this.#post(server, asked);
         status = answer.status;
-        const body = status === 200 ? answer.body : {};
+        const body = status === 200 && !this.#isMisdirected(answer.body) ? answer.body : {};
         ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
           for (const [place, call] of calls.entries()) {
@@ -352,9 +382,10 @@ export class Ids {
         // Whatever it is, another server may work.
         this.#failures.set(server, `${server.url} failed: ${this.#withoutKey(`${error.cause ?? error}`)}`);
       } finally {
-        server.record(began, status !== undefined, ranges.length > 0);
+        server.record(hasRanges, began, status !== undefined, ranges.length > 0);
       }
       server.disconnect(); // A load balancer can then choose another node.
+      this.#isWanted = false;
       // Stint may answer 429 to a key that it has often refused.
       if (status !== 429) refusals.set(server, refusal ? refusals.get(server) + 1 : 0);
       this.#due.set(server, performance.now());
@@ -366,23 +397,41 @@ export class Ids {
     }
   }
 
+  /** Each request keeps the process running, so a script would never end if a refill went on without calls. */
+  #waitForCall() {
+    this.#releaseSlot();
+    return new Promise((resolve) => {
+      this.#resume = resolve;
+    });
+  }
+
   /** Waits until a server is due and this namespace has a slot. */
   async #waitForSlot() {
     const due = Math.min(...this.#due.values());
     // A slot lasts for one round of the servers, so that a failover doesn't queue again.
     if (performance.now() < due || this.#slotUses > this.#due.size) this.#releaseSlot();
     while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
-    if (this.#slotUses === 0) await this.#cluster.acquireSlot();
+    if (this.#slotUses === 0) {
+      if (!this.#hasRanges) await this.#cluster.unreservedSlots.acquire();
+      await this.#cluster.slots.acquire();
+    }
     this.#slotUses += 1;
   }
 
   #releaseSlot() {
-    if (this.#slotUses > 0) this.#cluster.releaseSlot();
+    if (this.#slotUses === 0) return;
+    this.#cluster.slots.release();
+    if (!this.#hasRanges) this.#cluster.unreservedSlots.release();
     this.#slotUses = 0;
+  }
+
+  #isMisdirected(body) {
+    return (body?.namespace ?? `${this.#namespace}`) !== `${this.#namespace}`;
   }
 
   /** Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key. */
   #problem(status, body) {
+    if (status === 200 && this.#isMisdirected(body)) return [status, '', MISDIRECTED];
     if (status < 300 || typeof body?.type !== 'string') return [status, '', FOREIGN];
     return [status, body.type.split('/').pop(), this.#withoutKey(`${body.detail ?? ''}`)];
   }
@@ -400,10 +449,12 @@ export class Ids {
     }
     if (!this.#isClosed) this.#ranges = ranges.reverse().concat(this.#ranges);
     for (const { left } of ranges) this.#left += left;
+    this.#hasRanges ||= ranges.length > 0;
     this.#refusal = refusal;
     this.#refusedUntil = refusal ? performance.now() + 1_000 : 0;
     this.#size = count;
     this.#isRefilling = false;
+    this.#isWanted = false;
     this.#failures.clear();
     this.#wake();
   }
@@ -414,13 +465,13 @@ export class Ids {
     const isReused = server.agent || (server.url.protocol === 'https:' && !server.hasFailed);
     const answer = await send(server.url, {
       method: 'POST',
-      headers: isReused ? this.#headers : { ...this.#headers, Connection: 'close' },
+      headers: isReused ? this.#headers : { ...this.#headers, ...closingHeaders },
       body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
       redirect: 'manual',
       signal: AbortSignal.timeout(this.#options.timeout),
     }).catch((error) => {
       // Node.js 18.12 refuses this header, and 18.15 accepts it.
-      if (error.cause?.message === 'invalid connection header') delete this.#headers.Connection;
+      if (error.cause?.message === 'invalid connection header') closingHeaders = {};
       throw error;
     });
     const text = await readText(answer.body ?? []);

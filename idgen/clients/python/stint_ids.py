@@ -13,6 +13,7 @@ import asyncio
 import collections
 import contextlib
 import copy
+import functools
 import http.client
 import json
 import math
@@ -25,7 +26,7 @@ import threading
 import time
 import urllib.parse
 import weakref
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
 
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
@@ -38,7 +39,11 @@ _MAX_COUNT = 100_000
 _MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its own range
 # The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
 _SLOTS = 16
+# Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
+_RESERVED_SLOTS = 4
 _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
+_MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
+_MISDIRECTED = "the answer is for another namespace: check the proxy"
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
 
@@ -100,7 +105,15 @@ class Ids:
 
     def next(self) -> int:
         """Returns an ID that nobody else gets. Raises `Refused` or `Unavailable`."""
-        return self._reserved().next()
+        if (number := self._reserved().next()) is not None:
+            return number
+        with _Call(self) as call:
+            while True:
+                woken = threading.Lock()  # A `Condition` breaks if `gevent.Timeout` interrupts it.
+                woken.acquire()
+                if (number := call.poll(woken.release)) is not None:
+                    return number
+                woken.acquire(timeout=call.time_left())
 
     def text(self, prefix: str) -> str:
         """Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case."""
@@ -108,23 +121,14 @@ class Ids:
 
     async def next_async(self) -> int:
         """Like `next`, but other tasks of asyncio run while it waits. A cancelled call takes no reserved ID."""
-        deadline = time.monotonic() + self._patience
-        call = _Call(self._patience)
-        while True:
-            reserved = self._reserved()
-            with reserved.lock:
-                number = reserved.poll(call, deadline)
-                if number is not None:
-                    return number
+        if (number := self._reserved().next()) is not None:
+            return number
+        with _Call(self) as call:
+            while True:
                 woken = asyncio.get_running_loop().create_future()
-                reserved.futures.add(woken)
-            try:
-                await asyncio.wait([woken], timeout=deadline - time.monotonic())
-            except BaseException:
-                reserved.calls.pop(call, None)
-                raise
-            finally:
-                reserved.futures.discard(woken)
+                if (number := call.poll(functools.partial(_resolve, woken))) is not None:
+                    return number
+                await asyncio.wait([woken], timeout=call.time_left())
 
     async def text_async(self, prefix: str) -> str:
         """Like `text`, but other tasks of asyncio run while it waits."""
@@ -200,10 +204,31 @@ vars(Ids.next)["deconstruct"] = MigrationDefault.deconstruct
 class _Call:
     """A call that waits. If IDs can't be reserved, a request that began after it brings its `number`."""
 
-    def __init__(self, patience: float) -> None:
+    def __init__(self, ids: Ids) -> None:
+        self.reserved = ids._reserved()
         self.number: int | None = None
+        self.wake: Callable[[], None] | None = None  # ends its current wait
+        self.deadline = time.monotonic() + ids._patience
         # A number that is requested later would probably arrive after the call has given up, and be lost.
-        self.send_by = time.monotonic() + 0.9 * patience
+        self.send_by = time.monotonic() + 0.9 * ids._patience
+
+    def __enter__(self) -> _Call:  # noqa: PYI034 (`Self` needs Python 3.11)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.reserved.calls.pop(self, None)
+
+    def poll(self, wake: Callable[[], None]) -> int | None:
+        """Returns the ID, or raises the error. Otherwise, `wake` is called after the next change."""
+        while True:
+            if self.reserved.cluster.is_inherited():
+                self.reserved, self.number = self.reserved.ids._reserved(), None
+            number = self.reserved.poll(self, wake)
+            if not self.reserved.cluster.is_inherited():
+                return number
+
+    def time_left(self) -> float:
+        return max(self.deadline - time.monotonic(), 0)
 
 
 class _Server:
@@ -211,73 +236,98 @@ class _Server:
 
     def __init__(self, url: urllib.parse.SplitResult) -> None:
         self.url = url
-        self.requests = 0  # in progress
+        self.requests = {False: 0, True: 0}  # in progress, by whether their namespace has received ranges
         # When the newest request began that got IDs, that got any answer, and that got none.
         self.issued = self.answered = self.unanswered = -math.inf
-        self.idle: list[tuple[http.client.HTTPConnection, float]] = []  # each with the time when it expires
 
     def is_silent(self) -> bool:
         """If a later request was answered, then only one namespace was slow."""
         return self.unanswered > self.answered
 
+    def is_busy(self) -> bool:
+        """A server that has half of the slots may have just frozen, so the other half goes elsewhere."""
+        return sum(self.requests.values()) >= _SLOTS / 2
+
     def take_connection(self) -> http.client.HTTPConnection | None:
-        with contextlib.suppress(IndexError):  # `pop` is atomic, so this needs no lock.
-            while True:
-                connection, expires = self.idle.pop()
+        for connection, (server, expires) in reversed(_idle.copy().items()):
+            if server is self and _idle.pop(connection, None):
                 if time.monotonic() < expires and _is_open(connection.sock):
                     return connection
                 connection.close()
         return None
 
+    def keep_connection(self, connection: http.client.HTTPConnection) -> None:
+        """Also closes the oldest idle connections of the process, if they have expired or are too many."""
+        now = time.monotonic()
+        _idle[connection] = self, now + _MAX_IDLE
+        for oldest, (_, expires) in _idle.copy().items():
+            if now < expires and len(_idle) <= _MAX_IDLE_CONNECTIONS:
+                break
+            if _idle.pop(oldest, None):
+                oldest.close()
 
-class _Cluster:
-    """What all namespaces of a client share in one process: the servers, and the slots for requests."""
 
-    def __init__(self, ids: Ids) -> None:
-        self.servers = [_Server(url) for url in set(ids._servers)]
-        random.shuffle(self.servers)
-        self.timeout, self.authorities = ids._timeout, ids._authorities
+class _Slots:
+    """A semaphore that is fair, unlike that of `threading`."""
+
+    def __init__(self, count: int) -> None:
         self.lock = threading.Lock()
-        self.free_slots = _SLOTS
-        self.queue: collections.deque[threading.Event] = collections.deque()  # A `Semaphore` isn't fair.
-        self.context: ssl.SSLContext | None = None
-        weakref.finalize(self, _disconnect, self.servers)
+        self.free = count
+        self.queue: collections.deque[threading.Event] = collections.deque()
 
-    def acquire_slot(self) -> None:
+    def acquire(self) -> None:
         with self.lock:
-            if self.free_slots:
-                self.free_slots -= 1
+            if self.free:
+                self.free -= 1
                 return
             granted = threading.Event()
             self.queue.append(granted)
         granted.wait()
 
-    def release_slot(self) -> None:
+    def release(self) -> None:
         with self.lock:
             if self.queue:
                 self.queue.popleft().set()
             else:
-                self.free_slots += 1
+                self.free += 1
 
-    def choose(self, due: dict[_Server, float]) -> _Server | None:
+
+class _Cluster:
+    """What all namespaces of a client share in one process: the servers, and the slots for requests."""
+
+    def __init__(self, ids: Ids, process: tuple[int, int]) -> None:
+        self.process = process
+        self.servers = [_Server(url) for url in set(ids._servers)]
+        random.shuffle(self.servers)
+        self.timeout, self.authorities = ids._timeout, ids._authorities
+        self.lock = threading.Lock()
+        self.slots = _Slots(_SLOTS)
+        self.unreserved_slots = _Slots(_SLOTS - _RESERVED_SLOTS)  # A namespace without ranges first needs one of these.
+        self.context: ssl.SSLContext | None = None
+        weakref.finalize(self, _disconnect, self.servers)
+
+    def is_inherited(self) -> bool:
+        """Whether this belongs to the parent process. Under gevent, refills and waiting calls survive a fork."""
+        return self.process != (os.getpid(), _forks)
+
+    def choose(self, due: dict[_Server, float], has_ranges: bool) -> _Server | None:
         """Returns the best server that is due for a namespace. `record` must follow."""
         with self.lock:
             now = time.monotonic()
             any_answers = not all(server.is_silent() for server in due)
             for server in self.servers:
-                # One request at a time finds out whether a silent server is back. More could fill all slots.
-                if any_answers and server.is_silent() and server.requests:
+                # One request of each kind finds out whether a silent server is back. More could fill all slots.
+                if any_answers and server.is_silent() and server.requests[has_ranges]:
                     due[server] = max(due[server], now + 0.1)
-            # A server that has half of the slots may have just frozen, so the other half goes elsewhere.
-            best = min(due, key=lambda it: (due[it], it.is_silent(), it.requests >= _SLOTS / 2, -it.issued))
+            best = min(due, key=lambda it: (due[it], it.is_silent(), it.is_busy(), -it.issued))
             if due[best] > now:
                 return None
-            best.requests += 1
+            best.requests[has_ranges] += 1
             return best
 
-    def record(self, server: _Server, began: float, is_answered: bool, has_ids: bool) -> None:
+    def record(self, server: _Server, has_ranges: bool, began: float, is_answered: bool, has_ids: bool) -> None:
         with self.lock:
-            server.requests -= 1
+            server.requests[has_ranges] -= 1
             if is_answered:
                 server.answered = max(server.answered, began)
             else:
@@ -296,7 +346,13 @@ class _Cluster:
                 self.context = self.context or _trusting(self.authorities)
             connection = http.client.HTTPSConnection(server.url.netloc, timeout=self.timeout, context=self.context)
         connection.connect()
+        _sockets.add(connection.sock)
         return connection
+
+    def interrupt(self, connection: socket.socket) -> None:
+        if not self.is_inherited():
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
 
 
 class _Reserved:
@@ -304,19 +360,20 @@ class _Reserved:
 
     def __init__(self, ids: Ids, process: tuple[int, int]) -> None:
         self.ids = ids
-        self.cluster = ids._clusters.get(process) or ids._clusters.setdefault(process, _Cluster(ids))
-        self.lock = threading.RLock()  # Entering it directly is faster than through the condition.
-        self.changed = threading.Condition(self.lock)
+        self.cluster = ids._clusters.get(process) or ids._clusters.setdefault(process, _Cluster(ids, process))
+        self.forks = process[1]
+        self.lock = threading.RLock()
+        self.closed = threading.Event()
         self.calls: dict[_Call, None] = {}  # that wait, the oldest first; they may leave without the lock
         self.is_on_demand = False  # whether Stint has said that these IDs can't be reserved
-        self.futures: set[asyncio.Future[None]] = set()  # of the async calls that wait for a change
+        self.has_ranges = False  # whether it has ever received any
         self.ranges: collections.deque[list[Any]] = collections.deque()  # [next ID, end, step, when it expires]
         self.can_expire = ids._max_age != math.inf  # Otherwise, a call saves the time to check that.
         self.left = 0
         self.size = 10  # of the last request
         self.max_count = _MAX_COUNT
         self.used, self.used_since = 0, time.monotonic()
-        self.is_refilling = False
+        self.refiller: threading.Thread | None = None
         self.refusal: tuple[int, str, str] | None = None
         self.refused_until = 0.0
         if not (ids._key.isascii() and ids._key.isprintable()):
@@ -325,11 +382,12 @@ class _Reserved:
         self.due = dict.fromkeys(self.cluster.servers, 0.0)  # when this namespace may ask each again
         self.slot_uses = 0  # the attempts with the current slot; 0 without a slot
 
-    def next(self) -> int:
+    def next(self) -> int | None:
         with self.lock:
             if self.can_expire:
                 self.drop_expired()
-            return self.take() if self.ranges else self.wait()
+            number = self.take() if self.ranges else None
+        return number if self.forks == _forks else None  # Another greenlet may have forked meanwhile.
 
     def take(self) -> int:
         is_aging = self.can_expire and self.is_aging()
@@ -353,30 +411,15 @@ class _Reserved:
         """Returns whether even the newest IDs have reached half of their age."""
         return bool(self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2)
 
-    def wait(self) -> int:
-        call, deadline = _Call(self.ids._patience), time.monotonic() + self.ids._patience
-        try:
-            while (number := self.poll(call, deadline)) is None:
-                self.changed.wait(deadline - time.monotonic())
-            return number
-        finally:
-            self.calls.pop(call, None)
-
-    def poll(self, call: _Call, deadline: float) -> int | None:
-        """Returns the ID of a call, or raises its error. Otherwise, the call is in `calls` and should wait."""
-        try:
-            self.drop_expired()
-            if call.number is None and self.ranges:
-                call.number = self.take()
+    def poll(self, call: _Call, wake: Callable[[], None]) -> int | None:
+        with self.lock:
             if call.number is None:
-                self.refill_or_raise(deadline)
+                call.number = self.next()
+            if call.number is None:
+                self.refill_or_raise(call.deadline)
                 self.calls[call] = None
-                return None
-        except BaseException:
-            self.calls.pop(call, None)
-            raise
-        self.calls.pop(call, None)
-        return call.number
+                call.wake = wake
+            return call.number
 
     def refill_or_raise(self, deadline: float) -> None:
         """For a call that has found no IDs. If this returns, the call should wait for a change."""
@@ -390,14 +433,14 @@ class _Reserved:
             raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
 
     def wake(self) -> None:
-        self.changed.notify_all()
-        for future in self.futures.copy():  # Calls remove their future without the lock.
-            self.futures.discard(future)
-            with contextlib.suppress(RuntimeError):  # Its loop is closed.
-                future.get_loop().call_soon_threadsafe(future.set_result, None)
+        for call in self.calls.copy():
+            wake, call.wake = call.wake, None
+            if wake:
+                wake()
 
     def clear(self) -> None:
-        with self.changed:
+        self.closed.set()
+        with self.lock:
             self.ranges.clear()
             self.left = 0
             self.wake()
@@ -405,15 +448,22 @@ class _Reserved:
     def refill(self) -> None:
         """Requests more IDs in the background, unless a request is in progress or was just refused."""
         now = time.monotonic()
-        if self.is_refilling or now < self.refused_until:
+        if self.refiller or now < self.refused_until:
             return
         # At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
         enough = self.used / max(now - self.used_since, 0.001) * self.ids._reserve
         count = int(min(max(enough, 100), self.max_count, self.size * 10))
         # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
         with contextlib.suppress(RuntimeError):
-            threading.Thread(target=self.request, args=(count,), name="stint-ids", daemon=True).start()
-            self.is_refilling, self.used, self.used_since = True, 0, now
+            thread = threading.Thread(target=self.run, args=(count,), name="stint-ids", daemon=True)
+            thread.start()
+            self.refiller, self.used, self.used_since = thread, 0, now
+
+    def run(self, count: int) -> None:
+        with self.lock:
+            if self.refiller is not threading.current_thread():
+                return  # An exception such as `gevent.Timeout` has interrupted `start`.
+        self.request(count)
 
     def request(self, count: int) -> None:
         """Asks the servers until one issues IDs or all refuse."""
@@ -435,12 +485,12 @@ class _Reserved:
             if asked == 0:  # They are about to, but new ones may come.
                 self.due = {server: max(due, began + 0.02) for server, due in self.due.items()}
                 continue
-            if (server := self.cluster.choose(self.due)) is None:
+            if (server := self.cluster.choose(self.due, self.has_ranges)) is None:
                 continue
             status, retry_after, is_refusal = 0, 0, False
             try:
                 status, retry_after, answer = self.post(server, asked)
-                if status == 200:
+                if status == 200 and not self.is_misdirected(answer):
                     expires = time.monotonic() + self.ids._max_age
                     ranges = _singles(answer, asked) if calls else _ranges(answer, expires)
                 if ranges:
@@ -457,9 +507,9 @@ class _Reserved:
             except Exception as error:  # noqa: BLE001 (Whatever it is, another server may work.)
                 failure = self.without_key(f"failed: {error!r}")
             finally:
-                self.cluster.record(server, began, is_answered=status != 0, has_ids=bool(ranges))
+                self.cluster.record(server, self.has_ranges, began, is_answered=status != 0, has_ids=bool(ranges))
             _disconnect([server])  # A load balancer can then choose another node.
-            with self.changed:
+            with self.lock:
                 self.failures[server] = f"{server.url.geturl()} {failure}"
             if status != 429:  # Stint may answer 429 to a key that it has often refused.
                 refusals[server] = refusals[server] + 1 if is_refusal else 0
@@ -474,21 +524,25 @@ class _Reserved:
         self.finish(ranges, calls, refusal, count)
 
     def wait_for_slot(self) -> bool:
-        """Waits until a server is due and this namespace has a slot. Returns False if the client is closed."""
+        """Waits until a server is due and this namespace has a slot. Returns False if the refill must end."""
         pause = max(min(self.due.values()) - time.monotonic(), 0)
         # A slot lasts for one round of the servers, so that a failover doesn't queue again.
         if pause or self.slot_uses > len(self.due):
             self.release_slot()
         if not self.slot_uses:
-            with self.changed:
-                self.changed.wait_for(lambda: self.ids._is_closed, pause)
-            self.cluster.acquire_slot()
+            if pause:
+                self.closed.wait(pause)
+            if not self.has_ranges:
+                self.cluster.unreserved_slots.acquire()
+            self.cluster.slots.acquire()
         self.slot_uses += 1
-        return not self.ids._is_closed
+        return not (self.ids._is_closed or self.cluster.is_inherited())
 
     def release_slot(self) -> None:
         if self.slot_uses:
-            self.cluster.release_slot()
+            self.cluster.slots.release()
+            if not self.has_ranges:
+                self.cluster.unreserved_slots.release()
         self.slot_uses = 0
 
     def finish(
@@ -496,8 +550,9 @@ class _Reserved:
     ) -> None:
         """Gives the IDs to the calls for which they were requested, or reserves them if there are none."""
         starts = [part[0] for part in ranges]
-        with self.changed:
-            for call, number in zip(calls, starts):
+        with self.lock:
+            self.wake()  # The calls need the lock, so they see all of the following.
+            for call, number in zip([] if self.cluster.is_inherited() else calls, starts):
                 call.number = number
                 self.calls.pop(call, None)
             if not calls and not self.ids._is_closed:
@@ -505,17 +560,20 @@ class _Reserved:
                 if starts != sorted(starts):
                     self.max_count = min(max(max(starts) // 1_000, 100), _MAX_COUNT)
                 self.ranges.extend(ranges)
+                self.has_ranges |= bool(ranges)
                 self.left += sum((end - start) // step for start, end, step, _ in ranges)
             self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0
-            self.size, self.is_refilling = count, False
+            self.size, self.refiller = count, None
             self.failures.clear()
-            self.wake()
+
+    def is_misdirected(self, answer: dict[str, Any]) -> bool:
+        return answer.get("namespace") not in (None, self.ids._namespace)
 
     def problem(self, status: int, answer: dict[str, Any]) -> tuple[int, str, str]:
         """Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key."""
         kind, detail = answer.get("type"), answer.get("detail")
         if status < 300 or not isinstance(kind, str):
-            return status, "", _FOREIGN
+            return status, "", _MISDIRECTED if self.is_misdirected(answer) else _FOREIGN
         return status, kind.rpartition("/")[2], self.without_key(detail) if isinstance(detail, str) else ""
 
     def without_key(self, text: str) -> str:
@@ -525,33 +583,46 @@ class _Reserved:
         """Returns the status, `Retry-After` and the JSON object of the answer, which is empty if there is none."""
         connection = self.cluster.connect(server)
         # The timeout of a connection applies to each read, so a slow answer could take forever.
-        deadline = threading.Timer(self.ids._timeout, _shut_down, [connection.sock])
+        deadline = threading.Timer(self.ids._timeout, self.cluster.interrupt, [connection.sock])
         deadline.daemon = True
         deadline.start()
         try:
+            if self.cluster.is_inherited():
+                raise ConnectionError("the connection belongs to the parent process")
             form = "string" if self.is_on_demand else "ranges"
             body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": form})
             headers = {"Authorization": "Bearer " + self.ids._key, "Content-Type": "application/json"}
             connection.request("POST", server.url.path.rstrip("/") + "/api/v1/ids", body, headers)
             with connection.getresponse() as answer:
-                text = _read(answer)
+                fields = _parse(_read(answer))
         except BaseException:
             connection.close()
             raise
         finally:
             deadline.cancel()
         deadline.join()  # It must not end the next request on this connection.
-        if connection.sock:
-            server.idle.append((connection, time.monotonic() + _MAX_IDLE))
+        if connection.sock and not self.is_misdirected(fields):
+            server.keep_connection(connection)
+        else:
+            connection.close()
         if self.ids._is_closed:
             _disconnect([server])
         header = answer.getheader("Retry-After", "")
         # Maintenance pages often say an hour, but end earlier.
         retry_after = min(int(header), 60) if header.isdecimal() else 0
-        try:
-            return answer.status, retry_after, {**json.loads(text)}
-        except (ValueError, TypeError):  # The answer of a proxy.
-            return answer.status, retry_after, {}
+        return answer.status, retry_after, fields
+
+
+def _resolve(future: asyncio.Future[None]) -> None:
+    with contextlib.suppress(RuntimeError):  # Its loop is closed.
+        future.get_loop().call_soon_threadsafe(future.set_result, None)
+
+
+def _parse(body: bytes) -> dict[str, Any]:
+    try:
+        return {**json.loads(body)}
+    except (ValueError, TypeError):  # The answer of a proxy.
+        return {}
 
 
 def _read(answer: http.client.HTTPResponse) -> bytes:
@@ -622,24 +693,32 @@ def _is_open(idle: socket.socket) -> bool:
 
 def _disconnect(servers: list[_Server]) -> None:
     """Closes the idle connections. This neither reads nor writes, so after a fork it doesn't disturb the parent."""
-    for server in servers:
-        with contextlib.suppress(IndexError):
-            while True:
-                server.idle.pop()[0].close()
+    for connection, (server, _) in _idle.copy().items():
+        if server in servers and _idle.pop(connection, None):
+            connection.close()
 
 
-def _shut_down(connection: socket.socket) -> None:
-    with contextlib.suppress(OSError):
-        connection.shutdown(socket.SHUT_RDWR)
-
-
+# Each idle connection with its server and the time when it expires, the oldest first. Whoever pops one owns it. There
+# is no lock, because a fork could copy it while it is held.
+_idle: dict[http.client.HTTPConnection, tuple[_Server, float]] = {}
+_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()  # all that this process has opened
 _forks = 0
 
 
-def _count_fork() -> None:
+def _leave_parent() -> None:
+    """Cuts a forked child off from the parent's connections, on which a greenlet may be waiting for an answer."""
     global _forks
     _forks += 1
+    # The sockets become an ended pipe. If they were closed, their numbers could be reused while gevent watches them.
+    reader, writer = os.pipe()
+    with open(reader, "rb"), open(writer, "wb"):  # gevent would postpone `os.close`.
+        for inherited in _sockets:
+            with contextlib.suppress(OSError):  # It is closed.
+                os.dup2(reader, inherited.fileno(), inheritable=False)
+    _sockets.clear()
+    while _idle:  # Now, because a daemon may close all files, and use their numbers for others.
+        _idle.popitem()[0].close()
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_count_fork)
+    os.register_at_fork(after_in_child=_leave_parent)

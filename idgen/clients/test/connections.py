@@ -3,13 +3,18 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import os
 import pathlib
 import socket
+import subprocess
+import sys
 import tempfile
 import urllib.parse
 
-from servers import Compact, Server, TlsServer, balancer, problem
+from servers import KEY, Compact, Periodic, Server, TlsServer, balancer, problem
 from tenants import tenants
+
+HERE = pathlib.Path(__file__).resolve().parent
 
 
 def hang_up(server: Server) -> None:
@@ -43,6 +48,20 @@ class Connections:
         hang_up(node)
         self.assertEqual(self.ask("runs 2"), "21-22")
 
+    def test_an_answer_for_another_namespace_gives_no_ids_and_ends_its_connection(self) -> None:
+        for kind, ids in [(Server, {"ranges": [{"start": 7, "end": 9}]}), (Periodic, {"ids": ["7"]})]:
+            wrong, right = kind(), kind()
+            wrong.answer = lambda _, ids=ids: (200, {"namespace": "orders2", **ids})
+            first = right.next
+            self.open(balancer(wrong, wrong, right))
+            self.assertEqual(self.ask("runs 1"), f"{first}-{first}")
+            self.assertLessEqual(len(wrong.times), len(wrong.connections))
+            self.open(wrong, patience=0.05)
+            self.unavailable_because("for another namespace")
+            wrong.answer = lambda _, ids=ids: (200, ids)
+            self.assertEqual(self.first_success("runs 1"), "7-7")
+            self.ask("close")
+
 
 class OwnPool:
     """For languages in which the client can close idle connections. Java's HttpClient can't."""
@@ -61,6 +80,21 @@ class OwnPool:
 
 
 class JavaScriptConnections:
+    def test_a_script_ends_without_close_while_all_servers_hang(self) -> None:
+        freeze = self.freeze()
+        servers = [Compact(lambda _: (200, {"ranges": [{"start": 1, "end": 101}]})) for _ in range(3)]
+        with self.another_program():
+            self.open(*servers, timeout=0.3, patience=0.5)
+            self.first_success("runs 1")
+            for server in servers:
+                server.fault = freeze
+            self.ask("runs 60")
+            self.ask(f"start {tenants(600)}")
+            try:
+                self.program.communicate(timeout=10)
+            finally:
+                self.program.kill()
+
     def test_without_a_ca_file_compact_numbers_share_connections_until_their_node_fails(self) -> None:
         node, proxy = Compact(), self.tls_server()
         proxy.nodes = itertools.repeat(node)
@@ -73,6 +107,22 @@ class JavaScriptConnections:
 
 
 class PythonConnections:
+    def run_python(self, *command: str) -> None:
+        variables = {**os.environ, "PYTHONPATH": str(HERE.parent / "python"), "PYTHONDONTWRITEBYTECODE": "1"}
+        done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_it_survives_the_forks_and_timeouts_of_gevent(self) -> None:
+        self.run_python("/usr/bin/python3", str(HERE / "greenlets.py"))
+
+    def test_there_can_be_more_clients_than_open_files(self) -> None:
+        script = f"""if True:
+            import resource, stint_ids
+            resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100))
+            clients = [stint_ids.Ids("{Compact().url}", "{KEY}", f"t.{{number}}") for number in range(120)]
+            assert [ids.next() for ids in clients] == [1] * 120"""
+        self.run_python(sys.executable, "-c", script)
+
     def test_the_authorities_of_the_system_are_loaded_once(self) -> None:
         node, proxy = Compact(), self.tls_server()
         proxy.nodes = itertools.repeat(node)

@@ -6,9 +6,10 @@ import threading
 import time
 from typing import Any
 
-from servers import Compact, Fault, problem
+from servers import Compact, Fault, Server, problem
 
 SLOTS = 16  # the most requests of a client at once
+UNRESERVED = 12  # of these, for namespaces that have received no ranges
 
 
 def tenants(count: int, prefix: str = "t") -> str:
@@ -24,6 +25,12 @@ class Freeze(threading.Event):
 
     def __call__(self, _: str) -> None:
         self.wait(60)
+
+
+def with_normal_namespaces(fault: Fault) -> Fault:
+    """The namespaces `orders…` get one ID at a time as a range, so each call needs a request. Others get the fault."""
+    counter = Server()
+    return lambda name: (200, {**counter.issue(1)[1], "namespace": name}) if name.startswith("orders") else fault(name)
 
 
 class Pair:
@@ -83,14 +90,41 @@ class Tenants:
 
     def test_at_most_16_requests_are_sent_at_once_and_the_others_lose_no_number(self) -> None:
         freeze = self.freeze()
-        server = Compact(freeze)
+        server = Compact(lambda _: (200, {"ranges": [{"start": 1, "end": 101}]}))
         self.open(server)
-        self.ask(f"start {tenants(40)}")
-        self.wait_for(lambda: len(server.asked) >= SLOTS)
-        time.sleep(0.1)  # Nothing more must come, and a longer sleep changes nothing.
-        at_once = len(server.asked)
+        normal = tenants(10, "orders")
+        self.ask(f"each {normal}")
+        server.fault, at_once = freeze, []
+        server.asked.clear()
+        for command, expected in [(f"start {tenants(40)}", UNRESERVED), (f"each {','.join([normal] * 60)}", SLOTS)]:
+            self.ask(command)
+            self.wait_for(lambda expected=expected: len(server.asked) >= expected)
+            time.sleep(0.1)  # Nothing more must come, and a longer sleep changes nothing.
+            at_once.append(len(server.asked))
         freeze.set()
-        self.assertEqual((self.ask("join").split(), at_once), (["1"] * 40, SLOTS))
+        self.assertEqual((self.ask("join").split(), at_once), (["1"] * 40, [UNRESERVED, SLOTS]))
+
+    def test_known_or_new_tenants_that_hang_do_not_stop_a_namespace_that_has_received_ranges(self) -> None:
+        for known in (f"orders,{tenants(SLOTS)}", "orders"):
+            server, freeze = Compact(with_normal_namespaces(lambda _: None)), self.freeze()
+            self.open(server, timeout=60, patience=10)
+            self.ask(f"each {known}")
+            server.fault = with_normal_namespaces(freeze)
+            server.asked.clear()
+            self.ask(f"start {tenants(100)}")
+            self.wait_for(lambda server=server: len(set(server.asked) - {"orders"}) >= UNRESERVED)
+            self.assertRegex(self.ask("each orders" + ",orders" * 20), r"^[\d ]+$")
+            self.ask("close")
+            self.ask("join")
+
+    def test_tenants_that_time_out_do_not_keep_a_namespace_with_ranges_from_the_only_server_with_its_ids(self) -> None:
+        freeze, probes = self.freeze(), []
+        survivor = Compact(with_normal_namespaces(lambda tenant: probes.append(time.monotonic()) or freeze(tenant)))
+        self.open(survivor, Compact(lambda _: come_back_later(503)), timeout=1, patience=10)
+        self.ask("each orders")
+        self.ask(f"start {tenants(50)}")
+        self.wait_for(lambda: probes and probes[-1] - probes[0] > 1.5)
+        self.assertRegex(self.ask("each orders" + ",orders" * 5), r"^[\d ]+$")
 
     def test_no_number_is_requested_for_a_call_that_has_given_up_in_the_queue(self) -> None:
         server, freeze = Compact(), self.freeze()
@@ -98,7 +132,7 @@ class Tenants:
         self.first_success("each queued")
         server.fault = freeze
         self.ask(f"start {tenants(SLOTS)}")
-        self.wait_for(lambda: len(set(server.asked)) > SLOTS)
+        self.wait_for(lambda: len(set(server.asked)) > UNRESERVED)
         before = server.issued["queued"]
         self.assertEqual(self.ask("each queued"), "unavailable")
         self.ask("join")

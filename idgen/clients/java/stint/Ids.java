@@ -130,7 +130,8 @@ public final class Ids implements AutoCloseable {
   /** What all namespaces of a client know about a server. The monitor of the cluster guards it. */
   private static final class Server {
     private final URI uri;
-    private int requests; // in progress
+    // The requests in progress, by whether their namespace has received ranges.
+    private final Map<Boolean, Integer> requests = new HashMap<>(Map.of(false, 0, true, 0));
     // When the newest request began that got IDs, that got any answer, and that got none.
     private double issued;
     private double answered;
@@ -150,6 +151,8 @@ public final class Ids implements AutoCloseable {
   private static final class Cluster {
     private final List<Server> servers = new ArrayList<>();
     private final Semaphore slots = new Semaphore(SLOTS, true);
+    // A namespace without ranges first needs one of these.
+    private final Semaphore unreservedSlots = new Semaphore(SLOTS - RESERVED_SLOTS, true);
     private final HttpClient http;
 
     private Cluster(List<String> urls, Path caFile) {
@@ -160,24 +163,26 @@ public final class Ids implements AutoCloseable {
     }
 
     /** Returns the best server that is due for a namespace, or null. For a server, {@link #record} must follow. */
-    private synchronized Server choose(Map<Server, Double> due) {
+    private synchronized Server choose(Map<Server, Double> due, boolean hasRanges) {
       double now = now();
       boolean anyAnswers = !servers.stream().allMatch(Server::isSilent);
       for (Server server : servers) {
-        // One request at a time finds out whether a silent server is back. More could fill all slots.
-        if (anyAnswers && server.isSilent() && server.requests > 0) due.merge(server, now + 0.1, Math::max);
+        // One request of each kind finds out whether a silent server is back. More could fill all slots.
+        boolean isProbed = server.isSilent() && server.requests.get(hasRanges) > 0;
+        if (anyAnswers && isProbed) due.merge(server, now + 0.1, Math::max);
       }
       var order = Comparator.<Server>comparingDouble(due::get).thenComparing(Server::isSilent);
       // A server that has half of the slots may have just frozen, so the other half goes elsewhere.
-      order = order.thenComparing(server -> server.requests >= SLOTS / 2);
+      order = order.thenComparing(server -> server.requests.get(false) + server.requests.get(true) >= SLOTS / 2);
       Server best = Collections.min(servers, order.thenComparingDouble(server -> -server.issued));
       if (due.get(best) > now) return null;
-      best.requests++;
+      best.requests.merge(hasRanges, 1, Integer::sum);
       return best;
     }
 
-    private synchronized void record(Server server, double began, boolean isAnswered, boolean hasIds) {
-      server.requests--;
+    private synchronized void record(
+        Server server, boolean hasRanges, double began, boolean isAnswered, boolean hasIds) {
+      server.requests.merge(hasRanges, -1, Integer::sum);
       if (isAnswered) server.answered = Math.max(server.answered, began);
       else server.unanswered = Math.max(server.unanswered, began);
       if (hasIds) server.issued = Math.max(server.issued, began);
@@ -237,7 +242,7 @@ public final class Ids implements AutoCloseable {
    * Reads an answer. After a failure, this closes the connection, so that a load balancer can choose another node.
    * HttpClient has only one way to do that: to cancel the body before it has reported its end.
    */
-  private static final class Reader implements Flow.Subscriber<List<ByteBuffer>> {
+  private final class Reader implements Flow.Subscriber<List<ByteBuffer>> {
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     private final HttpResponse.ResponseInfo head;
     private final CompletableFuture<Answer> answer;
@@ -271,7 +276,8 @@ public final class Ids implements AutoCloseable {
       String text = bytes.toString(StandardCharsets.UTF_8);
       boolean hasIds = head.statusCode() == 200 && (text.contains("\"ranges\"") || text.contains("\"ids\""));
       // Each compact namespace begins with this refusal, which would otherwise cost a handshake.
-      keepsConnection = hasIds || head.statusCode() == 409 && text.contains("ids-not-reservable");
+      boolean isExpected = hasIds || head.statusCode() == 409 && text.contains("ids-not-reservable");
+      keepsConnection = isExpected && !isMisdirected(text);
       if (!keepsConnection) hangUp();
     }
 
@@ -315,7 +321,11 @@ public final class Ids implements AutoCloseable {
   private static final int MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
   // The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses numbers.
   private static final int SLOTS = 16;
+  // Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
+  private static final int RESERVED_SLOTS = 4;
   private static final double NEVER = Double.POSITIVE_INFINITY;
+  private static final Pattern NAMESPACE = Pattern.compile("\"namespace\"\\s*:\\s*\"([^\"]*)\"");
+  private static final String MISDIRECTED = "the answer is for another namespace: check the proxy";
   private static final String FOREIGN = "the answer isn't Stint's: check the address and the proxy";
   private static final String INVALID_KEY =
       "the API key contains a line break or another character that isn't printable ASCII";
@@ -335,6 +345,7 @@ public final class Ids implements AutoCloseable {
   private final ArrayDeque<Range> ranges = new ArrayDeque<>();
   private final Set<Call> calls = new LinkedHashSet<>(); // that wait, the oldest first
   private boolean isOnDemand; // whether Stint has said that these IDs can't be reserved; only for the requesting thread
+  private boolean hasRanges; // whether it has ever received any; the same
   private long maxCount = MAX_COUNT;
   private long left;
   private long size = 10; // of the last request
@@ -546,7 +557,7 @@ public final class Ids implements AutoCloseable {
         due.replaceAll((server, time) -> Math.max(time, began + 0.02)); // They are about to, but new ones may come.
         continue;
       }
-      Server server = cluster.choose(due);
+      Server server = cluster.choose(due, hasRanges);
       if (server == null) continue;
       double retryAfter = 0;
       int status = 0;
@@ -555,8 +566,9 @@ public final class Ids implements AutoCloseable {
       try {
         Answer answer = post(server.uri, asked);
         status = answer.status;
-        if (status == 200 && !isOnDemand) received = Range.allOf(answer.body, now() + maxAge);
-        hasIds = !received.isEmpty() || status == 200 && isOnDemand && serve(served, answer.body);
+        boolean isSuccess = status == 200 && !isMisdirected(answer.body);
+        if (isSuccess && !isOnDemand) received = Range.allOf(answer.body, now() + maxAge);
+        hasIds = !received.isEmpty() || isSuccess && isOnDemand && serve(served, answer.body);
         if (hasIds) break;
         Problem problem = problem(answer);
         if (status == 409 && problem.type.equals("ids-not-reservable") && !isOnDemand) {
@@ -573,7 +585,7 @@ public final class Ids implements AutoCloseable {
       } catch (Exception error) { // Whatever it is, another server may work.
         failures.put(server.uri, server.uri + " failed: " + withoutKey(error.toString()));
       } finally {
-        cluster.record(server, began, status != 0, hasIds);
+        cluster.record(server, hasRanges, began, status != 0, hasIds);
       }
       // Stint may answer 429 to a key that it has often refused.
       if (status != 429) refusals.put(server, refused != null ? refusals.get(server) + 1 : 0);
@@ -596,14 +608,24 @@ public final class Ids implements AutoCloseable {
     // A slot lasts for one round of the servers, so that a failover doesn't queue again.
     if (now() < time || slotUses > due.size()) releaseSlot();
     if (isClosedAt(time)) return false;
-    if (slotUses == 0) cluster.slots.acquireUninterruptibly();
+    if (slotUses == 0) {
+      if (!hasRanges) cluster.unreservedSlots.acquireUninterruptibly();
+      cluster.slots.acquireUninterruptibly();
+    }
     slotUses++;
     return !isClosedAt(0);
   }
 
   private void releaseSlot() {
-    if (slotUses > 0) cluster.slots.release();
+    if (slotUses == 0) return;
+    cluster.slots.release();
+    if (!hasRanges) cluster.unreservedSlots.release();
     slotUses = 0;
+  }
+
+  private boolean isMisdirected(String body) {
+    var named = NAMESPACE.matcher(body);
+    return named.find() && !named.group(1).equals(namespace);
   }
 
   private List<Call> waitingCalls() {
@@ -637,6 +659,7 @@ public final class Ids implements AutoCloseable {
 
   /** Describes an answer without IDs. Other servers' pages aren't quoted, because they may show the key. */
   private Problem problem(Answer answer) {
+    if (answer.status == 200 && isMisdirected(answer.body)) return new Problem(200, "", MISDIRECTED);
     var type = Pattern.compile("\"type\"\\s*:\\s*\"(?:[^\"]*/)?([^\"/]*)\"").matcher(answer.body);
     if (answer.status < 300 || !type.find()) return new Problem(answer.status, "", FOREIGN);
     var detail = Pattern.compile("\"detail\"\\s*:\\s*\"((?:[^\"\\\\]++|\\\\.)*+)\"").matcher(answer.body);
@@ -665,6 +688,7 @@ public final class Ids implements AutoCloseable {
     lock.lock();
     try {
       if (!isClosed) ranges.addAll(received);
+      hasRanges |= !received.isEmpty();
       long highest = 0;
       boolean isScrambled = false;
       for (Range range : received) {

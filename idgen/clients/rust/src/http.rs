@@ -2,6 +2,7 @@
 //! is masked in everything that comes back.
 
 use std::panic::{self, AssertUnwindSafe};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -10,8 +11,8 @@ use ureq::Agent;
 use ureq::http::{Response, Uri};
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig};
 
-use crate::cluster::SLOTS;
 use crate::error::{Error, Problem};
+use crate::slots::SLOTS;
 use crate::stock::Range;
 
 /// Enough for 100,000 IDs, even if each has its own range.
@@ -22,6 +23,11 @@ const MAX_QUOTED_CHARS: usize = 1_000;
 const MAX_RETRY_AFTER: Duration = Duration::from_mins(1);
 /// How long a connection is reused. Some proxies close theirs after 5 seconds.
 const MAX_IDLE: Duration = Duration::from_secs(4);
+/// How many clients of a process keep idle connections. ureq closes those only at the client's next request, so a client
+/// for each tenant would use up the open files.
+const MAX_POOLS: usize = 128;
+static CLIENTS: AtomicUsize = AtomicUsize::new(0);
+const MISDIRECTED: &str = "the answer is for another namespace: check the proxy";
 const FOREIGN: &str = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY: &str = "the API key contains a line break or another character that isn't printable ASCII";
 
@@ -60,17 +66,32 @@ pub(crate) struct Http {
     key: String,
 }
 
+impl Drop for Http {
+    fn drop(&mut self) {
+        CLIENTS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The body of a successful answer.
+#[derive(Deserialize)]
+struct Issued {
+    namespace: Option<String>,
+    ranges: Option<Vec<Range>>,
+    ids: Option<Vec<String>>,
+}
+
 impl Http {
     pub(crate) fn new(key: String, timeout: Duration, tls: TlsConfig) -> Result<Self, Error> {
         if timeout.is_zero() {
             return Err(Error::Setup("the timeout is 0, so no request could succeed".to_owned()));
         }
+        let has_pool = CLIENTS.fetch_add(1, Ordering::Relaxed) < MAX_POOLS;
         let config = Agent::config_builder()
             .timeout_global(Some(timeout))
             .tls_config(tls)
             .http_status_as_error(false)
             .max_redirects(0)
-            .max_idle_connections(SLOTS)
+            .max_idle_connections(if has_pool { SLOTS } else { 0 })
             .max_idle_connections_per_host(SLOTS)
             .max_idle_age(MAX_IDLE)
             // ureq would send even plain HTTP, with the key, through a proxy that is meant for the internet.
@@ -107,9 +128,15 @@ impl Http {
         let status = answer.status().as_u16();
         let read = if form == Form::Ranges { ranges } else { singles };
         if status == 200
-            && let Some(ranges) = read(answer.body(), count)
+            && let Ok(issued) = serde_json::from_slice::<Issued>(answer.body())
         {
-            return Ok(ranges);
+            if issued.namespace.as_ref().is_some_and(|named| named != namespace) {
+                let problem = Problem { status, kind: String::new(), detail: MISDIRECTED.to_owned() };
+                return Err(Failure::Temporary { problem, retry_after: Duration::ZERO });
+            }
+            if let Some(ranges) = read(issued, count) {
+                return Ok(ranges);
+            }
         }
         let problem = self.problem(status, answer.body());
         if (300..500).contains(&status) && ![408, 425, 429].contains(&status) {
@@ -162,24 +189,16 @@ impl Http {
 }
 
 /// Returns the ranges of an answer, if all are valid and have 1 to `count` IDs together.
-fn ranges(body: &[u8], count: u64) -> Option<Vec<Range>> {
-    #[derive(Deserialize)]
-    struct Body {
-        ranges: Vec<Range>,
-    }
-    let Body { ranges } = serde_json::from_slice(body).ok()?;
+fn ranges(issued: Issued, count: u64) -> Option<Vec<Range>> {
+    let ranges = issued.ranges?;
     let total =
         ranges.iter().try_fold(0_u64, |total, range| total.checked_add(range.is_valid().then(|| range.len())?))?;
     (1..=count).contains(&total).then_some(ranges)
 }
 
 /// Returns a range for each ID of an answer, if it has `count` decimal strings.
-fn singles(body: &[u8], count: u64) -> Option<Vec<Range>> {
-    #[derive(Deserialize)]
-    struct Body {
-        ids: Vec<String>,
-    }
-    let Body { ids } = serde_json::from_slice(body).ok().filter(|body: &Body| body.ids.len() as u64 == count)?;
+fn singles(issued: Issued, count: u64) -> Option<Vec<Range>> {
+    let ids = issued.ids.filter(|ids| ids.len() as u64 == count)?;
     ids.iter().map(|id| Range::single(id)).collect()
 }
 

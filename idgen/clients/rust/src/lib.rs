@@ -19,6 +19,7 @@ mod error;
 mod http;
 mod refill;
 mod shared;
+mod slots;
 mod stock;
 #[cfg(test)]
 mod tests;

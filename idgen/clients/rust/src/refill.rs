@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Slot, random};
+use crate::cluster::{Cluster, random};
 use crate::error::Problem;
 use crate::http::{Failure, Form};
 use crate::shared::Shared;
+use crate::slots::Slot;
 use crate::stock::Range;
 
 /// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
@@ -23,6 +24,8 @@ pub(crate) struct Refill {
     due: Vec<Option<Instant>>,
     namespace: String,
     was_refused: bool,
+    /// Whether the namespace has ever received ranges.
+    has_ranges: bool,
     /// The format to request. It changes to strings once Stint has answered that these IDs can't be reserved.
     form: Form,
 }
@@ -37,7 +40,8 @@ struct Server {
 
 impl Refill {
     pub(crate) fn new(cluster: Arc<Cluster>, namespace: String) -> Self {
-        Self { due: vec![None; cluster.urls.len()], cluster, namespace, was_refused: false, form: Form::Ranges }
+        let due = vec![None; cluster.urls.len()];
+        Self { due, cluster, namespace, was_refused: false, has_ranges: false, form: Form::Ranges }
     }
 
     /// Requests `count` IDs and delivers the answer, unless the client is closed.
@@ -50,6 +54,7 @@ impl Refill {
         }
         let Some(answer) = self.request(shared, &mut count, needed) else { return };
         self.was_refused = answer.is_err();
+        self.has_ranges |= answer.as_ref().is_ok_and(|ranges| !ranges.is_empty());
         shared.deliver(count, answer);
     }
 
@@ -64,7 +69,7 @@ impl Refill {
         let mut pause = FIRST_PAUSE;
         let mut slot = None;
         loop {
-            slot = Some(wait_for_slot(cluster, shared, &self.due, slot)?);
+            slot = Some(wait_for_slot(cluster, shared, &self.due, self.has_ranges, slot)?);
             let began = Instant::now();
             let calls = (self.form == Form::String).then(|| shared.oldest_calls(*count));
             let asked = calls.as_ref().map_or(*count, |calls| calls.len() as u64);
@@ -76,9 +81,9 @@ impl Refill {
                 self.due.iter_mut().for_each(|due| *due = Some(began + FIRST_PAUSE).max(*due));
                 continue;
             }
-            let Some((index, target)) = cluster.choose(&mut self.due) else { continue };
+            let Some((index, target)) = cluster.choose(&mut self.due, self.has_ranges) else { continue };
             let answer = cluster.http.post(target, &self.namespace, asked, self.form);
-            cluster.record(index, began, answer.as_ref().err());
+            cluster.record(index, self.has_ranges, began, answer.as_ref().err());
             let failure = match answer {
                 Ok(ranges) => {
                     let Some(calls) = calls else { return Some(Ok(ranges)) };
@@ -116,13 +121,14 @@ fn wait_for_slot<'a>(
     cluster: &'a Cluster,
     shared: &Shared,
     due: &[Option<Instant>],
+    has_ranges: bool,
     held: Option<Slot<'a>>,
 ) -> Option<Slot<'a>> {
     let first = *due.iter().min()?;
     // A slot lasts for one round of the servers, so that a failover doesn't queue again.
     let held = held.filter(|slot| first <= Some(Instant::now()) && slot.uses <= due.len());
     shared.pause(first)?;
-    let mut slot = held.unwrap_or_else(|| cluster.acquire_slot());
+    let mut slot = held.unwrap_or_else(|| cluster.slots.acquire(has_ranges));
     slot.uses += 1;
     shared.pause(None).map(|()| slot)
 }

@@ -1,6 +1,7 @@
 //! Tests of the features that only the Rust client has. The behaviour of all clients is tested by
 //! `idgen/clients/test/rules.py`.
 
+use std::io::{self, Write as _};
 use std::net::TcpListener;
 use std::pin::pin;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -112,4 +113,19 @@ fn invalid_options_are_explained() {
     assert!(setup_error(builder().timeout(Duration::ZERO)).contains("timeout is 0"));
     assert!(setup_error(builder().certificate_authority("/etc/ca.pem")).contains("not its name"));
     assert!(setup_error(builder().certificate_authority("-----BEGIN CERTIFICATE-----\nMIIB\n")).contains("damaged"));
+}
+
+#[test]
+fn with_very_many_clients_a_further_one_keeps_no_connection_open() {
+    let _others: Vec<_> = (0..200).map(|_| unanswered().1.build().unwrap()).collect();
+    let (server, builder) = unanswered();
+    let ids = builder.build().unwrap();
+    let result = result_after(&ids, || {
+        let (mut connection, _) = server.accept().unwrap();
+        let body = r#"{"ranges": [{"start": 1, "end": 101}]}"#;
+        write!(connection, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        connection.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+        io::copy(&mut connection, &mut io::sink()).expect("the client closes the connection");
+    });
+    assert_eq!(result, Poll::Ready(Ok(1)));
 }

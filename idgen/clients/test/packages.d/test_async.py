@@ -66,7 +66,7 @@ class Async(unittest.IsolatedAsyncioTestCase):
         early, late, *others = await waiting(self.ids, 4)
         early.cancel()
         await asyncio.wait([early])
-        self.assertEqual(len(self.ids._reserved().futures), 3)
+        self.assertEqual(len(self.ids._reserved().calls), 3)
         self.answer_now.set()
         self.assertEqual(self.ids.next(), 1)  # This blocks the loop until the client has woken the calls.
         late.cancel()
@@ -127,7 +127,7 @@ class Async(unittest.IsolatedAsyncioTestCase):
         fork = multiprocessing.get_context("fork")
         reader, writer = fork.Pipe()
         child = fork.Process(target=lambda: writer.send(asyncio.run(draw(self.ids, 2))), daemon=True)
-        with concurrent.futures.ThreadPoolExecutor(1) as thread, self.ids._reserved().changed:
+        with concurrent.futures.ThreadPoolExecutor(1) as thread, self.ids._reserved().lock:
             thread.submit(child.start).result()
         self.assertTrue(reader.poll(20))
         self.assertEqual((reader.recv(), asyncio.run(draw(self.ids, 2))), ([101, 102], [2, 3]))
@@ -141,7 +141,7 @@ class Async(unittest.IsolatedAsyncioTestCase):
         client = Client(server.url, KEY, timeout=60, patience=60)
         self.addCleanup(client.close)
         calls = [asyncio.create_task(client.next_async(f"t.{number}")) for number in range(20)]
-        while len(server.asked) < 16 and not calls[0].done():
+        while len(server.asked) < 12 and not calls[0].done():
             await asyncio.sleep(0.005)
         fork = multiprocessing.get_context("fork")
         reader, writer = fork.Pipe()

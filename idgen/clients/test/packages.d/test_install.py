@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import tarfile
 import unittest
 import zipfile
@@ -110,6 +111,7 @@ class JavaScript(Package):
         project.copy("use.mts")
         project.run(block("ids/clients.md", "npm install") + f"{self.TSC} use.mts")
         self.check_program(project, "node use.mjs", unknown="unable to verify", misnamed="altnames")
+        self.check_id(project.run(f"'{TOOLS.parent}/old-node/bin/node' use.mjs \"$@\"", NODE, "-"))
         installed = project.path / "node_modules/stint-ids"
         self.assertEqual((installed / "LICENSE").read_bytes(), LICENCE)
         self.assertEqual(json.loads((installed / "package.json").read_text())["version"], VERSION)
@@ -170,6 +172,20 @@ class Java(Package):
         self.check_program(project, program, unknown="certification path", misnamed="subject alternative names")
         with zipfile.ZipFile(jar) as files:
             self.assertEqual(files.read("META-INF/LICENSE"), LICENCE)
+
+    def test_the_bean_for_spring_gets_ids_and_is_closed_with_its_context(self) -> None:
+        project = Project("java")
+        project.copy("UseSpring.java")
+        project.write("StintConfiguration.java", block("ids/clients.md", "@Bean"))
+        properties = block("ids/clients.md", "stint.servers=")
+        project.write("application.properties", re.sub(r"http://node-\d:8080", NODE, properties))
+        jars = ["commons-logging", *(f"spring3-{part}" for part in ("aop", "beans", "context", "core", "expression"))]
+        classes = ":".join([".", f"stint-ids-{VERSION}.jar", *(f"/usr/share/java/{name}.jar" for name in jars)])
+        # Spring 4 defines its proxies through a method that Java has closed since.
+        java = 'java --add-opens=java.base/java.lang=ALL-UNNAMED -XX:TieredStopAtLevel=1 -cp "$1" UseSpring'
+        number, after_close = project.run(f'javac -proc:none -cp "$1" *.java\n{java}', classes).splitlines()
+        self.check_id(number)
+        self.assertEqual(after_close, "the client is closed")
 
 
 class Rust(unittest.TestCase):
