@@ -42,8 +42,9 @@ pub(super) async fn run(
         PatternsCommand::Set(args) => {
             let mut highest = BTreeMap::new();
             if let Some(file) = &args.highest_ids {
-                highest = highest_ids::read(file, args.pattern.trim_end_matches('*')).await?;
-                preview::check(args, &highest, &client, console).await?;
+                let contents = highest_ids::read(file, args.pattern.trim_end_matches('*')).await?;
+                preview::check(args, &contents, &client, console).await?;
+                highest = contents.by_namespace;
             }
             if args.dry_run {
                 return Ok(());

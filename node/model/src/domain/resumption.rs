@@ -172,7 +172,7 @@ fn position(spec: NamespaceSpec, id: u64) -> u64 {
 }
 
 /// The first few names, for a message.
-pub fn some_names(names: &[&NamespaceName]) -> String {
+pub fn some_names(names: &[impl std::fmt::Display]) -> String {
     let first = names.iter().take(NAMED).map(|name| format!("`{name}`"));
     first.chain((names.len() > NAMED).then(|| "…".to_owned())).collect::<Vec<_>>().join(", ")
 }

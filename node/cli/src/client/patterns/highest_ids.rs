@@ -16,9 +16,16 @@ use crate::client::table::printable;
 /// The largest file: twice what 10,000 lines of maximum length take in UTF-16.
 const MAX_BYTES: usize = 4 << 20;
 
-/// The highest ID of each namespace. Tenants are named with or without the pattern's `prefix`, and get the same
-/// namespaces as their keys on the Redis port.
-pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<NamespaceName, u64>> {
+/// The contents of a file.
+#[derive(Debug)]
+pub(super) struct HighestIds {
+    pub(super) by_namespace: BTreeMap<NamespaceName, u64>,
+    /// The tenants whose names look as if an export had altered them, ready to be shown.
+    pub(super) altered: Vec<String>,
+}
+
+/// Tenants are named with or without the pattern's `prefix`, and get the same namespaces as their keys on the Redis port.
+pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<HighestIds> {
     let reading = async {
         let mut bytes = Vec::new();
         tokio::fs::File::open(path).await?.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes).await?;
@@ -29,13 +36,16 @@ pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<N
     reading.await.with_context(|| format!("cannot use {}", path.display()))
 }
 
-fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<NamespaceName, u64>> {
+fn parse(text: &str, prefix: &str) -> anyhow::Result<HighestIds> {
     let rows = rows(text)?;
     ensure!(!rows.is_empty(), "it has no line with a tenant and its highest ID");
     let name_of = |key: &str| namespace_of(key.as_bytes(), String::new());
     let has_full_names = rows.iter().all(|(key, _)| name_of(key).is_ok_and(|name| name.as_str().starts_with(prefix)));
     let mut highest = BTreeMap::<NamespaceName, u64>::new();
+    let mut altered = Vec::new();
     for (tenant, id) in rows {
+        let own_part = tenant.get(prefix.len()..).filter(|_| has_full_names).unwrap_or(&tenant);
+        altered.extend(looks_altered(own_part).then(|| shown(&tenant)));
         // Under the pattern `t-*`, a tenant `t-shirts` can't be told from a full name.
         ensure!(
             has_full_names || !tenant.replace(':', ".").to_ascii_lowercase().starts_with(prefix),
@@ -46,7 +56,19 @@ fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<NamespaceName, u64
         // Tenants such as `a@b` and `a.b` share a namespace, and the results of several tables may have been joined.
         highest.entry(name).and_modify(|known| *known = id.max(*known)).or_insert(id);
     }
-    Ok(highest)
+    Ok(HighestIds { by_namespace: highest, altered })
+}
+
+/// Whether a name has the traces of a spreadsheet or of a wrong encoding. The real tenant would be overlooked.
+fn looks_altered(tenant: &str) -> bool {
+    let is_number = tenant.replace(',', ".").parse::<f64>().is_ok();
+    let is_reformatted = is_number && (tenant.to_ascii_lowercase().contains("e+") || tenant.ends_with(".0"));
+    let is_formula_error =
+        tenant == "#N/A" || tenant.starts_with("###") || (tenant.starts_with('#') && tenant.ends_with('!'));
+    // UTF-8 that was read as Windows-1252, such as `MÃ¼ller`.
+    let (bytes, _, is_lossy) = encoding_rs::WINDOWS_1252.encode(tenant);
+    let is_encoded_twice = !tenant.is_ascii() && !is_lossy && str::from_utf8(&bytes).is_ok();
+    is_reformatted || is_formula_error || is_encoded_twice || tenant.contains('?')
 }
 
 /// The tenant and the ID of each line.
@@ -140,7 +162,13 @@ mod tests {
     }
 
     fn listed(text: &str) -> String {
-        parse(text, "t.").unwrap().iter().map(|(name, id)| format!("{name}={id}")).collect::<Vec<_>>().join(" ")
+        parse(text, "t.")
+            .unwrap()
+            .by_namespace
+            .iter()
+            .map(|(name, id)| format!("{name}={id}"))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]
@@ -150,6 +178,17 @@ mod tests {
         assert_eq!(listed("tenant,max\nauth0|7,3\n\"a \",4"), "t.a.=4 t.auth0.7=3");
         assert_eq!(listed(":1:t:acme 3\nt:{7} 4"), "t.7=4 t.acme=3");
         assert_eq!(listed(&format!("{},1", "x".repeat(99))), format!("t.{}=1", "x".repeat(62)));
+    }
+
+    #[test]
+    fn names_that_an_export_has_altered_are_noticed() {
+        let altered = |name: &str| parse(&format!("{name};7"), "t.").unwrap().altered;
+        for name in ["1.23457E+17", "1,23457E+17", "t.1e+17", "128.0", "??", "M?ller", "MÃ¼ller", "#N/A", "#REF!"] {
+            assert_eq!(altered(name), [name]);
+        }
+        for name in ["123456789012345678", "12e45", "v1.0", "10.0.0.0", "joe+1@b.com", "Müller", "東京", "#1"] {
+            assert!(altered(name).is_empty(), "{name}");
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@ use serde_json::json;
 use stint_idgen::allocator::{NamespaceName, Refusal};
 use stint_model::domain::resumption::{Counter, ListError, Preview, Tenants, Unlisted, some_names};
 
+use super::highest_ids::HighestIds;
 use crate::args::SetPatternArgs;
 use crate::client::http::ApiClient;
 use crate::client::table::{Align, Table};
@@ -34,10 +35,18 @@ struct Namespace {
 /// Fails unless the server would accept all of `highest`. Warns if the file looks wrong, and then asks in a terminal.
 pub(super) async fn check(
     args: &SetPatternArgs,
-    highest: &BTreeMap<NamespaceName, u64>,
+    HighestIds { by_namespace: highest, altered }: &HighestIds,
     client: &ApiClient,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
+    // This comes first, because it may explain a refusal.
+    if !altered.is_empty() {
+        console.note(format_args!(
+            "warning: a spreadsheet or a wrong encoding seems to have altered {} of the names ({}); export them again, as text in UTF-8",
+            altered.len(),
+            some_names(altered)
+        ));
+    }
     let tenants = read_tenants(args, client).await?;
     let checked = tenants.check(highest, Unlisted::of(args.complete, args.floor)).map_err(|error| match error {
         ListError::Refused(Refusal::PatternFull { max_namespaces, .. }) => {
@@ -58,7 +67,7 @@ pub(super) async fn check(
         let (all, new) = (highest.len(), preview.new.len());
         console
             .note(format_args!("dry run, so nothing was changed; namespaces in the file: {all}, of which new: {new}"));
-    } else if !warnings.is_empty() && console.can_ask() {
+    } else if !(warnings.is_empty() && altered.is_empty()) && console.can_ask() {
         ensure!(console.confirm("With a wrong file, IDs repeat. Resume?").await?, "nothing was changed");
     }
     Ok(())
