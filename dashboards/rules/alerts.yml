@@ -103,6 +103,19 @@ groups:
             Requests to this route get a server error (5xx). Redirects and the creation of links have their own alerts.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintapifailing'
 
+      # The same for the port for the Redis protocol.
+      - alert: StintRedisPortFailing
+        expr: >-
+          sum(rate(stint_resp_commands_total{outcome="failed"}[10m])) / sum(rate(stint_resp_commands_total[10m])) > 0.01
+          and
+          sum(increase(stint_resp_commands_total{outcome="failed"}[10m])) > 5
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the commands on the Redis port fail"
+          description: >-
+            Services that get their IDs with INCR get errors instead. `stint doctor` names the cause.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintredisportfailing'
+
   # --- Nodes ------------------------------------------------------------------------------------------------------------
   - name: stint-nodes
     rules:
@@ -379,7 +392,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: The allocators have no leader
+          summary: The allocators have no leader that can commit
           description: >-
             Ordered, compact and periodic namespaces get 503. Other IDs and new links work while reserved IDs last: 5 to
             15 minutes by default, 22 to 52 s for Snowflake IDs. Redirects work.

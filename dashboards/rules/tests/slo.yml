@@ -127,3 +127,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintApiFailing",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 40m, exp_samples: []}
+
+  # From 10 to 20 min, every INCR fails. Refused commands don't count, and neither do three failures in ten minutes.
+  - name: StintRedisPortFailing
+    interval: 1m
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x60'}
+      - {series: 'stint_resp_commands_total{job="stint-shortener",instance="s1:9464",outcome="ok"}', values: '0+10x10 100x9 100+10x40'}
+      - {series: 'stint_resp_commands_total{job="stint-shortener",instance="s1:9464",outcome="refused"}', values: '0+10x60'}
+      - {series: 'stint_resp_commands_total{job="stint-shortener",instance="s1:9464",outcome="failed"}', values: '0x5 3x4 13+10x9 103x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="StintRedisPortFailing",severity="ticket"}', value: 1}
+      - {expr: *firing, eval_time: 40m, exp_samples: []}

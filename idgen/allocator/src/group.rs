@@ -3,6 +3,7 @@
 //! Guarantees: a command is answered only after it was committed and applied, or with IDs that were. Every command
 //! carries a timestamp from the leader of the term in which it is appended.
 
+mod commands;
 mod hand_over;
 mod leader;
 mod members;
@@ -34,10 +35,12 @@ use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, IdOrigin, Loss, NamespaceName, PatternStatus, PoolLease, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools};
 use tokio::sync::Notify;
 use tokio::time::Instant;
+use tokio_util::task::TaskTracker;
 
+pub(crate) use self::commands::Outcome;
 use self::proposer::Proposer;
 pub(crate) use self::rollback::OtherHistory;
 pub use self::status::Calendar;
@@ -50,9 +53,8 @@ use super::elections::Elections;
 use super::log_store::StoreError;
 use super::network::{Peers, RaftNetwork};
 pub use super::options::GroupOptions;
-use super::rpc::{CHANGE_TIMEOUT, Standing, path};
+use super::rpc::{CHANGE_TIMEOUT, Replacement, Standing, path};
 use super::state_machine::{Raft, StateMachine};
-use super::trail::Progress;
 use super::types::{LogId, Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
 use crate::ports::clock::Clock;
@@ -120,6 +122,8 @@ pub struct Group {
     /// After a rollback of the log, the leader skips the IDs that lost entries may have granted. This is the timestamp
     /// of the latest lost entry handled so far. The lock is held during the skip.
     skipped_to_ms: tokio::sync::Mutex<u64>,
+    /// The calls with commands that this member hasn't answered yet. It is closed before the member stops.
+    open_calls: TaskTracker,
 }
 
 impl Group {
@@ -218,6 +222,7 @@ impl Group {
             missed_answers: Mutex::default(),
             behind: Mutex::default(),
             skipped_to_ms: tokio::sync::Mutex::default(),
+            open_calls: TaskTracker::new(),
         };
         if let Err(error) = group.begin(has_others).await {
             group.stop().await;
@@ -315,52 +320,6 @@ impl Group {
         &self.raft
     }
 
-    /// Commits a command as the leader.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, CoordinationError> {
-        if let Some(refusal) = self.unreadable_for_a_member(&command).await {
-            return Ok(Reply::Refused(refusal));
-        }
-        self.check_takes_part().map_err(|refusal| CoordinationError::unavailable(refusal.message))?;
-        let command = match command {
-            Command::Restore => self.proposer.skip_for(Loss::Copy).await,
-            Command::Repair => self.proposer.skip_for(Loss::Unknown).await,
-            Command::ResetTime => {
-                self.survey.ask().await;
-                let agreed = self.survey.time().filter(|time| time.is_agreed);
-                agreed
-                    .ok_or_else(|| CoordinationError::unavailable("the members' clocks differ: correct them first"))?;
-                command
-            }
-            command => command,
-        };
-        Ok(self.proposer.propose(command).await?)
-    }
-
-    /// Commits a command as the leader, and also returns the leader's progress. `seen` is the progress that the calling
-    /// node knows. If a rollback has undone it, IDs are skipped first.
-    pub(crate) async fn propose_after(
-        &self,
-        seen: Option<Progress>,
-        command: Command,
-    ) -> Result<(Reply, Option<Progress>), CoordinationError> {
-        // Any error here means "unavailable", never "outcome unknown": the node's own command wasn't proposed yet.
-        self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
-        Ok((self.propose(command).await?, self.progress()))
-    }
-
-    /// Like [`Self::propose_after`], but forwards the command if another member leads.
-    pub(crate) async fn submit_after(
-        &self,
-        seen: Option<Progress>,
-        command: Command,
-    ) -> Result<(Reply, Option<Progress>), CoordinationError> {
-        let asked = self.ask_leader(path::SUBMIT, seen, command.encode(), self.proposer.submit_timeout).await;
-        let Some(answer) = asked.transpose()? else { return self.propose_after(seen, command).await };
-        let reply = Reply::decode(answer.body());
-        let reply = reply.map_err(|error| CoordinationError::OutcomeUnknown { source: Box::new(error) })?;
-        Ok((reply, Progress::of_headers(answer.headers())))
-    }
-
     /// The Unix millisecond that a majority of the voters' clocks has reached, or the local time if that is unknown.
     fn now_ms(&self) -> u64 {
         self.survey.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
@@ -385,6 +344,10 @@ impl Allocator for Group {
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
         Ok(self.submit_after(None, command).await?.0)
+    }
+
+    async fn replace(&self, old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
+        Ok(self.replace_after(self.progress(), Replacement { old, new }, true).await?.0)
     }
 
     fn known_timeline(&self) -> u64 {

@@ -22,7 +22,7 @@ use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
@@ -33,8 +33,8 @@ use super::audit;
 use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
 use super::rpc::{
-    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, Hello, LEADER, OriginRequest, RefusalKind, StatusExtras, TIMELINE,
-    VOTERS, path,
+    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, Hello, LEADER, OriginRequest, RefusalKind, Replacement,
+    StatusExtras, TIMELINE, VOTERS, path,
 };
 use super::trail::Progress;
 use super::transport::{Connections, Dial, RoundTrip};
@@ -237,6 +237,21 @@ impl Allocator for RemoteAllocator {
     async fn submit_all(&self, commands: Vec<Command>) -> Vec<Result<Reply, CoordinationError>> {
         let calls = batches::split(&commands).into_iter().map(|batch| self.submit_batch(batch));
         join_all(calls).await.into_iter().flatten().collect()
+    }
+
+    async fn replace(&self, old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
+        // This learns the leader's progress. With an outdated one, the first attempt would be refused.
+        let _ = self.ask(path::LEADER, Bytes::new(), ATTEMPT_TIMEOUT).await;
+        let replacement = Replacement { old, new };
+        match self.ask(path::REPLACE, encoded(&replacement), self.patience).await {
+            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), may_have_worked }) => {
+                let unknown = |error| CoordinationError::OutcomeUnknown { source: Box::new(error) };
+                self.submit(replacement.new.into())
+                    .await
+                    .map_err(|error| if may_have_worked { unknown(error) } else { error })
+            }
+            answer => Reply::decode(&answer?).map_err(unreadable),
+        }
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {

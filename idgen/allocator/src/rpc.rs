@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::{NamespaceName, WorkerPools};
+use stint_idgen::allocator::{NamespaceName, Setting, WorkerPools};
 
 use super::trail::Position;
 use super::types::{Member, NodeId};
@@ -32,6 +32,7 @@ pub(crate) mod path {
     pub(crate) const JOIN: &str = "/member/join";
     pub(crate) const SUBMIT: &str = "/allocator/submit";
     pub(crate) const TAKE: &str = "/allocator/take";
+    pub(crate) const REPLACE: &str = "/allocator/replace";
     pub(crate) const LEADER: &str = "/allocator/leader";
     pub(crate) const STATUS: &str = "/allocator/status";
     pub(crate) const MEMBERS: &str = "/allocator/members";
@@ -45,7 +46,7 @@ pub(crate) mod path {
 
     /// Whether the call carries commands for the log.
     pub(crate) fn has_commands(path: &str) -> bool {
-        matches!(path, SUBMIT | TAKE)
+        matches!(path, SUBMIT | TAKE | REPLACE)
     }
 }
 
@@ -145,4 +146,11 @@ pub(crate) struct JoinRequest {
 pub(crate) struct OriginRequest {
     pub(crate) namespace: NamespaceName,
     pub(crate) id: u64,
+}
+
+/// Asks to write the `new` value of a setting, if it still has the `old` one.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Replacement {
+    pub(crate) old: Setting,
+    pub(crate) new: Setting,
 }

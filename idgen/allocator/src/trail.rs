@@ -20,7 +20,7 @@ const KEPT: usize = 1 << 16;
 /// Identifies a committed log entry, by its index and term and by the state after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Position {
-    index: u64,
+    pub(crate) index: u64,
     pub(crate) term: u64,
     /// The highest timestamp applied up to this entry, in Unix milliseconds.
     pub(crate) clock_ms: u64,

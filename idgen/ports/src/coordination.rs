@@ -10,7 +10,8 @@ use futures_util::future::join_all;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, Export, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Shape, State, WorkerPools,
+    AuditRecord, Command, Export, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, Shape, State,
+    WorkerPools,
 };
 use stint_idgen::scramble::ScrambleKey;
 
@@ -43,6 +44,16 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// Like [`Self::submit`] for each command, all at the same time. Commands such as [`Command::Take`] share calls.
     async fn submit_all(&self, commands: Vec<Command>) -> Vec<Result<Reply, CoordinationError>> {
         join_all(commands.into_iter().map(|command| self.submit(command))).await
+    }
+
+    /// Writes the `new` value of a setting, if it still has the `old` one. Otherwise the reply is
+    /// [`SettingChanged`](stint_idgen::allocator::Refusal::SettingChanged), with the value to try again from. Unlike
+    /// [`Self::submit`], this never undoes another change, unless a member of an older version handles the call.
+    ///
+    /// # Errors
+    /// [`CoordinationError`]
+    async fn replace(&self, _old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
+        self.submit(new.into()).await
     }
 
     /// The state of the cluster, as known to the member that responds.

@@ -13,7 +13,7 @@ use stint_idgen::allocator::NamespaceName;
 pub struct MemberMetrics {
     /// Whether this member leads: 1 or 0.
     pub is_leader: Gauge,
-    /// Whether this member knows a leader: 1 or 0.
+    /// Whether this member knows a leader, and its entries are committed: 1 or 0.
     pub has_leader: Gauge,
     /// The Raft term.
     pub term: Gauge,

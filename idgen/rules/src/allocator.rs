@@ -9,6 +9,7 @@ mod name;
 mod namespace;
 mod origin;
 mod reply;
+mod setting;
 mod shape;
 mod stamp;
 mod state;
@@ -21,6 +22,7 @@ pub use name::{NamespaceName, NamespaceNameError};
 pub use namespace::NamespaceSpec;
 pub use origin::{GrantFate, GrantRecord, IdOrigin};
 pub use reply::{Grant, GrantId, LeaseId, NamespaceTotals, Refusal, Reply, WorkerLease};
+pub use setting::Setting;
 pub use shape::{Period, PeriodUnit, Periodic, Shape};
 pub use stamp::{MAX_DRIFT, Stamper};
 pub use state::{

@@ -290,18 +290,6 @@ impl NamespaceSource for RaftIds {
         self.context.submit_namespace(creation.request(never_existed)).await
     }
 
-    async fn update_namespace(
-        &self,
-        name: &NamespaceName,
-        quota: Option<u64>,
-        max_block: u64,
-    ) -> Result<NamespaceSpec, IdError> {
-        let command = Command::UpdateNamespace { name: name.clone(), quota, max_block };
-        let (spec, _) = self.context.submit_namespace(command).await?;
-        self.reopen(name);
-        Ok(spec)
-    }
-
     fn reopen(&self, name: &NamespaceName) {
         if let Some(pool) = self.others.read().get(name)
             && let Some(supply) = pool.supply()

@@ -30,6 +30,7 @@ pub mod people;
 pub mod pools;
 pub mod reports;
 pub mod resolve;
+pub mod settings;
 pub mod shared_stats;
 pub mod short_domains;
 mod single_flight;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 pub use kinds::{Kind, Rest};
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
-use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Shape};
+use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Setting, Shape};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
@@ -18,6 +18,7 @@ use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
 pub use supply::Supply;
 
 use super::audit::AuditLog;
+use super::settings::SettingWriter;
 
 /// How many namespaces a list reads at once while it searches for those that a key may use.
 const SCANNED_AT_ONCE: usize = 1_000;
@@ -55,6 +56,7 @@ pub struct ManageNamespaces {
     allocator: Arc<dyn Allocator>,
     audit: AuditLog,
     clock: Arc<dyn Clock>,
+    writer: SettingWriter,
 }
 
 /// The result of creating a namespace, which may have existed already.
@@ -79,13 +81,13 @@ pub struct NamespacePage {
 
 impl ManageNamespaces {
     /// Changes namespaces through `issuer`, which issues their IDs, and reads them from `allocator`.
-    pub const fn new(
+    pub fn new(
         issuer: Arc<dyn NamespaceSource>,
         allocator: Arc<dyn Allocator>,
         audit: AuditLog,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self { issuer, allocator, audit, clock }
+        Self { issuer, allocator, audit, clock, writer: SettingWriter::default() }
     }
 
     /// Creates a namespace, unless it exists with these settings.
@@ -152,18 +154,39 @@ impl ManageNamespaces {
             self.audit.record_for_allocators(by, action, format!("`{name}`: {id}"), submitting).await?;
             self.issuer.reopen(name);
         }
+        let mut spec = NamespaceSpec { limit: spec.limit, ..before.status.spec };
         for (action, value) in [("namespace.quota", change.quota), ("namespace.max_block", change.max_block.map(Some))]
         {
             let Some(value) = value else { continue };
             let details = value.map_or_else(|| format!("`{name}`: none"), |value| format!("`{name}`: {value}"));
-            let updating = self.issuer.update_namespace(name, spec.quota, spec.max_block);
-            self.audit.record_for_allocators(by, action, details, updating).await?;
+            let updating = self.update(name, spec, change);
+            spec = self.audit.record_for_allocators(by, action, details, updating).await?;
         }
         // A node may already have reserved the next block, so the namespace isn't read again.
         let mut after = before;
         after.status = NamespaceStatus { spec, floor: after.status.floor.max(floor.unwrap_or(0)), ..after.status };
         after.paused &= !change.resume;
         Ok(after)
+    }
+
+    /// Writes the quota and the block size that `change` names, and returns the new settings.
+    async fn update(
+        &self,
+        name: &NamespaceName,
+        old: NamespaceSpec,
+        change: NamespaceChange,
+    ) -> Result<NamespaceSpec, IdError> {
+        let changed = |current: &Setting| {
+            let Setting::Namespace { quota, max_block, .. } = *current else {
+                unreachable!("{current:?} is no namespace")
+            };
+            let (quota, max_block) = (change.quota.unwrap_or(quota), change.max_block.unwrap_or(max_block));
+            Ok::<_, IdError>(Setting::Namespace { name: name.clone(), quota, max_block })
+        };
+        let reply = self.writer.change(&*self.allocator, Setting::of_namespace(name, &old), changed).await?;
+        let Reply::Namespace { spec, .. } = reply else { unreachable!("unexpected reply to an update: {reply:?}") };
+        self.issuer.reopen(name);
+        Ok(spec)
     }
 
     /// The namespace with this name. It can be one of Stint's own.

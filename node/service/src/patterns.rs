@@ -5,13 +5,14 @@ mod resume;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use stint_idgen::allocator::{Command, Creation, NamespaceName, PatternAction, PatternStatus, Refusal, Reply};
+use stint_idgen::allocator::{Command, Creation, NamespaceName, PatternAction, PatternStatus, Refusal, Reply, Setting};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::coordination::{Allocator, Listed};
 use stint_model::ports::id_source::{IdError, submit};
 
 use crate::audit::AuditLog;
 use crate::namespaces::{BadSetting, NamespaceChange, NamespaceError, NamespaceSettings};
+use crate::settings::SettingWriter;
 
 /// How many namespaces a pattern may have, unless its creator says otherwise.
 const DEFAULT_MAX_NAMESPACES: u32 = 1_000;
@@ -44,6 +45,7 @@ pub struct PatternReport {
 pub struct ManagePatterns {
     allocator: Arc<dyn Allocator>,
     audit: AuditLog,
+    writer: SettingWriter,
 }
 
 /// The prefix of a pattern such as `tickets.*`. `None` if the text is no pattern.
@@ -52,8 +54,8 @@ pub fn prefix_of(pattern: &str) -> Option<NamespaceName> {
 }
 
 impl ManagePatterns {
-    pub const fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
-        Self { allocator, audit }
+    pub fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
+        Self { allocator, audit, writer: SettingWriter::default() }
     }
 
     /// Creates a pattern whose namespaces are counters with these settings. The flag tells whether it is new.
@@ -72,7 +74,8 @@ impl ManagePatterns {
             Creation::Pattern { prefix: prefix.clone(), spec, ordered: settings.ordered, max_namespaces }
         };
         let details = format!("at most {max_namespaces} namespaces, starting at {}", spec.start);
-        self.apply(by, &prefix, ("pattern.create", details), creation.request(settings.never_existed)).await
+        let creating = submit(&*self.allocator, creation.request(settings.never_existed));
+        self.apply(by, &prefix, ("pattern.create", details), creating).await
     }
 
     /// Changes a pattern, and returns it.
@@ -89,12 +92,12 @@ impl ManagePatterns {
         let PatternChange { max_namespaces, floor, complete, .. } = change;
         let resume = change.resume && (floor.is_some() || floors.is_empty() && !complete);
         let (_, counter) = NamespaceChange { floor, resume, ..NamespaceChange::default() }.applied_to(pattern.spec)?;
-        let command = |action| Command::Pattern { prefix: prefix.clone(), action };
+        let command = |action| submit(&*self.allocator, Command::Pattern { prefix: prefix.clone(), action });
         // Apply `max_namespaces` first, because raising the floor (the ID at which namespaces begin) can't be undone.
         if let Some(most) = max_namespaces {
-            let action = PatternAction::SetMaxNamespaces(most);
-            (pattern, _) =
-                self.apply(by, prefix, ("pattern.max_namespaces", most.to_string()), command(action)).await?;
+            let setting = |max_namespaces| Setting::Pattern { prefix: prefix.clone(), max_namespaces };
+            let writing = self.writer.set(&*self.allocator, setting(pattern.max_namespaces), setting(most));
+            (pattern, _) = self.apply(by, prefix, ("pattern.max_namespaces", most.to_string()), writing).await?;
         }
         if !floors.is_empty() {
             pattern = self.resume_each(by, pattern, &floors).await?;
@@ -131,9 +134,8 @@ impl ManagePatterns {
         by: &Permit<Administer>,
         prefix: &NamespaceName,
         (name, details): (&str, String),
-        command: Command,
+        submitting: impl Future<Output = Result<Reply, IdError>>,
     ) -> Result<(PatternStatus, bool), NamespaceError> {
-        let submitting = submit(&*self.allocator, command);
         match self.audit.record_for_allocators(by, name, format!("`{prefix}*`: {details}"), submitting).await? {
             Reply::Pattern { status, created } => Ok((status, created)),
             reply => unreachable!("unexpected reply to a change of a pattern: {reply:?}"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolLease, PoolStatus, Refusal, Reply};
+use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolLease, PoolStatus, Refusal, Reply, Setting};
 use stint_idgen::snowflake::{Epoch, NotAWorkerRange, NotAnEpoch, WorkerRange};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
@@ -10,6 +10,7 @@ use stint_model::ports::coordination::Allocator;
 use stint_model::ports::id_source::{IdError, submit};
 
 use super::audit::AuditLog;
+use super::settings::SettingWriter;
 
 /// Why a pool can't be created, changed or shown.
 #[derive(Debug, thiserror::Error)]
@@ -56,11 +57,12 @@ pub struct PoolChange {
 pub struct ManagePools {
     allocator: Arc<dyn Allocator>,
     audit: AuditLog,
+    writer: SettingWriter,
 }
 
 impl ManagePools {
-    pub const fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
-        Self { allocator, audit }
+    pub fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
+        Self { allocator, audit, writer: SettingWriter::default() }
     }
 
     /// Creates a pool with `size` worker IDs from `first` on. The flag tells whether it is new.
@@ -86,8 +88,8 @@ impl ManagePools {
         PoolChange { first, size, epoch_ms }: PoolChange,
     ) -> Result<Pool, PoolError> {
         let pool = self.get(by, name).await?;
-        let before = pool.status.workers;
-        let range = WorkerRange::new(first.unwrap_or(before.first()), size.unwrap_or(before.size()))?;
+        let resized = |old: WorkerRange| WorkerRange::new(first.unwrap_or(old.first()), size.unwrap_or(old.size()));
+        let range = resized(pool.status.workers)?;
         // Move the epoch first, because only this step can be refused: the allocators accept every valid range.
         if let Some(unix_ms) = epoch_ms {
             pool.epoch.ok_or(PoolError::NoEpoch)?;
@@ -95,8 +97,12 @@ impl ManagePools {
             self.submit(by, "pool.epoch", format!("`{name}`: {unix_ms}"), command).await?;
         }
         if first.or(size).is_some() {
-            let command = Command::for_pool(name.clone(), PoolAction::Resize(range));
-            self.submit(by, "pool.workers", format!("`{name}`: {range}"), command).await?;
+            let setting = |workers| Setting::Pool { name: name.clone(), workers };
+            let resizing = self.writer.change(&*self.allocator, setting(pool.status.workers), |current| {
+                let Setting::Pool { workers, .. } = *current else { unreachable!("{current:?} is no pool") };
+                Ok::<_, PoolError>(setting(resized(workers)?))
+            });
+            self.audit.record_for_allocators(by, "pool.workers", format!("`{name}`: {range}"), resizing).await?;
         }
         self.get(by, name).await
     }

@@ -33,6 +33,8 @@ use crate::data_dir::DataDir;
 
 /// How long a leader that stops waits until another member leads.
 const TRANSFERRED_WITHIN: Duration = Duration::from_secs(2);
+/// How long a member that stops waits for the commands that it has accepted.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
 /// A running allocator.
 #[derive(Debug)]
@@ -201,12 +203,16 @@ impl AllocatorNode {
                 (frontend.stop().await, frontend.deadline())
             }
             Front::Node(node) => {
-                // The node stops first: to return its blocks, it needs a majority, which may depend on this member.
-                let drained = node.stop().await;
+                // The member outlives the node: to return its blocks, that needs a majority, which may depend on it.
+                let (drained, ()) = tokio::join!(node.stop(), hand_over(&self.member));
+                // It may have been elected since.
                 hand_over(&self.member).await;
                 (drained, CLOSED_WITHIN)
             }
         };
+        if let Some(group) = self.member.group() {
+            let _ = tokio::time::timeout(ANSWERED_WITHIN, group.finish_commands()).await;
+        }
         let finished = self.background.finish(deadline).await;
         let closed = tokio::time::timeout(CLOSED_WITHIN, async {
             // Connections are closed first. Otherwise the Raft core would report an error for each call that still

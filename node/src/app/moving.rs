@@ -18,11 +18,12 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
 use stint_config::{Config, DatabaseUrl, IdSourceKind};
-use stint_idgen::allocator::{Command, Reply};
+use stint_idgen::allocator::{Command, Reply, Setting};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::link_store::LaneMark;
+use stint_service::settings::SettingWriter;
 use stint_storage::postgres::{Intake, Record};
 use stint_storage::transfer::{Source, Table};
 
@@ -230,6 +231,11 @@ fn progress_bar(bar: ProgressBar, template: &str) -> ProgressBar {
 
 /// Commits a command, after a pause if the allocators ask for one. A refusal is an error.
 async fn submit(allocators: &dyn Allocator, command: Command) -> anyhow::Result<Reply> {
+    // Some settings are written twice, and a late copy of the first command must not undo the second. The allocators
+    // name the current value if it differs from the guess.
+    if let Some(new) = Setting::written_by(&command) {
+        return Ok(SettingWriter::default().set(allocators, new.clone(), new).await?);
+    }
     loop {
         match allocators.submit(command.clone()).await.context("the allocators don't answer")? {
             Reply::Wait { ms } => tokio::time::sleep(Duration::from_millis(ms)).await,

@@ -6,16 +6,20 @@
 //! an entry costs far more than a command.
 //!
 //! Guarantees: a command is proposed at most once, and fails as "not appended" only if it can't have been appended.
-//! Every wait has a deadline, and a disk that fails or hangs causes an error. Before the first command after all
+//! Every caller has a deadline, and a disk that fails or hangs causes an error. Before the first command after all
 //! members were down, the leader skips the IDs that may be missing from their data. It proposes no command that
 //! would grant more IDs than a restore skips.
 
+mod backlog;
 mod failure;
+mod losses;
+mod overwrites;
 mod queue;
 mod windows;
 
 use std::mem;
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -26,12 +30,15 @@ use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::impls::ProgressResponder;
 use openraft::{LinearizerOption, ReadPolicy, ServerState};
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, Loss, Pace, Reply, Stamped};
+use stint_idgen::allocator::{Command, Pace, Refusal, Reply, Setting, Stamped};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 
+use self::backlog::Backlog;
 use self::failure::{Failure, ProposalError};
+use self::overwrites::Overwrites;
+pub(super) use self::overwrites::Precondition;
 use self::queue::{Answer, Queue, Waiting};
 use self::windows::Windows;
 use super::super::disk::{MemberDisk, STALLED_AFTER};
@@ -42,7 +49,7 @@ use super::stamps::Stamps;
 use super::survey::Survey;
 use crate::metrics::MemberMetrics;
 use crate::ports::clock::Clock;
-use crate::ports::coordination::Condition;
+use crate::trail::Position;
 
 /// Writes commands to the log in batches.
 #[derive(Debug)]
@@ -61,19 +68,16 @@ pub(super) struct Proposer {
     survey: Arc<Survey>,
     clock: Arc<dyn Clock>,
     metrics: Option<MemberMetrics>,
-    /// The timeout of a command. It also limits how long an uncommitted entry blocks the next batch.
+    /// The timeout of a command. Once an entry has been uncommitted for as long, further commands fail immediately.
     pub(super) submit_timeout: Duration,
-    /// Whether the last command was not committed in time. Without a quorum all commands fail, but only the first
-    /// failure is logged.
-    is_late: AtomicBool,
-    /// Whether the last entry was not committed in time, even if its callers had given up before.
-    is_overdue: AtomicBool,
+    backlog: Mutex<Backlog>,
     /// Whether the disk did not answer when the last command arrived.
     is_stalled: AtomicBool,
     pub(super) stamps: Stamps,
     /// The rate limiter for IDs, and the term of leadership that it belongs to.
     pace: Mutex<Option<(u64, Pace)>>,
     pub(super) windows: Mutex<Windows>,
+    overwrites: Mutex<Overwrites>,
     queue: Mutex<Queue>,
     tasks: TaskTracker,
 }
@@ -100,43 +104,46 @@ impl Proposer {
             clock: Arc::clone(&options.clock),
             metrics: options.metrics.clone(),
             submit_timeout: options.submit_timeout,
-            is_late: AtomicBool::new(false),
-            is_overdue: AtomicBool::new(false),
+            backlog: Mutex::default(),
             is_stalled: AtomicBool::new(false),
             stamps: Stamps::new(Arc::clone(&options.clock)),
             pace: Mutex::new(None),
             windows: Mutex::default(),
+            overwrites: Mutex::default(),
             queue: Mutex::default(),
             tasks: TaskTracker::new(),
         }
     }
 
     /// Commits a command and returns the reply to it.
-    pub(super) async fn propose(self: &Arc<Self>, command: Command) -> Result<Reply, Failure> {
-        self.propose_all(vec![command]).await?.pop().ok_or(Failure::Unknown(ProposalError::NoReply))
+    pub(super) async fn propose(
+        self: &Arc<Self>,
+        precondition: Option<Precondition>,
+        command: Command,
+    ) -> Result<Reply, Failure> {
+        let mut replies = self.propose_until(Instant::now() + self.submit_timeout, precondition, vec![command]).await?;
+        replies.pop().ok_or(Failure::Unknown(ProposalError::NoReply))
     }
 
     /// Commits the commands of one call in the same entry.
     pub(super) async fn propose_all(self: &Arc<Self>, commands: Vec<Command>) -> Answer {
-        self.propose_until(Instant::now() + self.submit_timeout, commands).await
+        self.propose_until(Instant::now() + self.submit_timeout, None, commands).await
     }
 
-    async fn propose_until(self: &Arc<Self>, deadline: Instant, commands: Vec<Command>) -> Answer {
+    async fn propose_until(
+        self: &Arc<Self>,
+        deadline: Instant,
+        precondition: Option<Precondition>,
+        commands: Vec<Command>,
+    ) -> Answer {
         self.check_disk()?;
-        let (ticket, answer) = self.enqueue(commands)?;
+        let (ticket, answer) = self.enqueue(precondition, commands)?;
         if let Ok(answer) = timeout_at(deadline, answer).await {
             // Every entry answers all its commands, unless the runtime has ended.
-            let answer = answer.unwrap_or(Err(Failure::Unknown(ProposalError::Stopped)));
-            if answer.is_ok() && self.is_late.swap(false, Ordering::Relaxed) {
-                tracing::info!("commands are committed in time again");
-            }
-            return answer;
+            return answer.unwrap_or(Err(Failure::Unknown(ProposalError::Stopped)));
         }
         let waits = self.queue.lock().withdraw(ticket);
         let error = ProposalError::Deadline(self.submit_timeout);
-        if !self.is_late.swap(true, Ordering::Relaxed) {
-            tracing::warn!(%error, proposed = !waits, "a command was not committed in time");
-        }
         // Called only to log an error if a stalled disk caused the timeout.
         let _ = self.check_disk();
         Err(if waits { Failure::NotAppended(error) } else { Failure::Unknown(error) })
@@ -144,10 +151,12 @@ impl Proposer {
 
     /// Whether a write or an entry has been waiting for longer than any command may.
     pub(super) fn is_stuck(&self) -> bool {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let is_uncommitted = metrics.last_log_index > metrics.last_applied.map(|id| id.index);
-        self.disk.waiting() > self.submit_timeout || (is_uncommitted && self.is_overdue.load(Ordering::Relaxed))
+        self.uncommitted_for().max(self.disk.waiting()) > self.submit_timeout
+    }
+
+    /// The age of this member's oldest uncommitted entry. The more often this is called, the more exact it is.
+    pub(super) fn uncommitted_for(&self) -> Duration {
+        self.backlog.lock().observe(&self.raft.metrics().borrow_watched())
     }
 
     /// Fails immediately if the disk doesn't answer, because the command could only wait for it.
@@ -166,15 +175,22 @@ impl Proposer {
     /// Puts commands into the queue. If no entry is in progress, starts committing immediately. Returns a ticket, with
     /// which they can be withdrawn.
     #[expect(clippy::disallowed_methods, reason = "the task ends with the queue or its deadline, and is tracked here")]
-    fn enqueue(self: &Arc<Self>, commands: Vec<Command>) -> Result<(u64, oneshot::Receiver<Answer>), Failure> {
+    fn enqueue(
+        self: &Arc<Self>,
+        precondition: Option<Precondition>,
+        commands: Vec<Command>,
+    ) -> Result<(u64, oneshot::Receiver<Answer>), Failure> {
         // A member that doesn't lead refuses the command immediately.
         self.check_leading()?;
+        if let Some(age) = Some(self.uncommitted_for()).filter(|age| *age > self.submit_timeout) {
+            return Err(Failure::NotAppended(ProposalError::Uncommitted(age)));
+        }
         let bytes = commands.iter().map(|command| command.encode().len()).sum();
         let (answer, receiver) = oneshot::channel();
         let mut queue = self.queue.lock();
         queue.ticket += 1;
         let ticket = queue.ticket;
-        queue.waiting.push_back(Waiting { ticket, commands, bytes, answer });
+        queue.waiting.push_back(Waiting { ticket, commands, precondition, bytes, answer });
         if !mem::replace(&mut queue.in_progress, true) {
             drop(queue);
             tokio::spawn(self.tasks.track_future(Arc::clone(self).commit_queue()));
@@ -185,19 +201,22 @@ impl Proposer {
     /// Commits the waiting commands, entry by entry, until none is left.
     async fn commit_queue(self: Arc<Self>) {
         while let Some(taken) = self.take() {
-            let (mut commands, mut callers) = (Vec::new(), Vec::new());
-            for waiting in taken {
-                callers.push((waiting.answer, waiting.commands.len()));
-                commands.extend(waiting.commands);
+            let (term, mut commands) = (self.leading(), Vec::new());
+            let (mut callers, mut outdated) = (Vec::new(), Vec::new());
+            // IDs for a caller that has hung up would only become a gap.
+            for waiting in taken.into_iter().filter(|waiting| !waiting.answer.is_closed()) {
+                if let Err(setting) = self.admit(&waiting) {
+                    outdated.push((waiting.answer, setting));
+                } else {
+                    callers.push((waiting.answer, waiting.commands.len()));
+                    commands.extend(waiting.commands);
+                }
             }
-            // Catch a panic, so that later commands don't wait forever.
-            let committing = AssertUnwindSafe(self.commit(commands)).catch_unwind();
-            let committed = timeout(self.submit_timeout, committing).await;
-            self.is_overdue.store(committed.is_err(), Ordering::Relaxed);
-            let committed = match committed {
-                Ok(committed) => committed.unwrap_or(Err(Failure::Unknown(ProposalError::NoReply))),
-                Err(_) => Err(Failure::Unknown(ProposalError::Deadline(self.submit_timeout))),
-            };
+            let committed = self.commit_while_leading(term, commands).await;
+            for (caller, setting) in outdated {
+                let current = self.state.read(|replica| setting.value_in(&replica.state)).unwrap_or(setting);
+                drop(caller.send(Ok(vec![Reply::Refused(Refusal::SettingChanged(current))])));
+            }
             // A caller that has given up needs no answer.
             match committed {
                 Ok(replies) => {
@@ -215,20 +234,49 @@ impl Proposer {
         self.queue.lock().take()
     }
 
-    /// Commits commands. Returns the replies in the same order.
-    async fn commit(&self, mut commands: Vec<Command>) -> Result<Vec<Reply>, Failure> {
+    /// Checks the precondition of a call: see [`Overwrites::admit`].
+    fn admit(&self, Waiting { commands, precondition, .. }: &Waiting) -> Result<(), Setting> {
+        self.state.read(|replica| {
+            let Some(last) = replica.last_applied.map(|id| Position::after(id, &replica.state)) else { return Ok(()) };
+            let mut overwrites = self.overwrites.lock();
+            commands.iter().try_for_each(|it| overwrites.admit(&replica.state, last, it, precondition.as_ref()))
+        })
+    }
+
+    /// Waits for an entry as long as its term lasts, even after its callers have given up. A later entry couldn't be
+    /// committed any sooner, and would be planned from a state that lacks this one.
+    async fn commit_while_leading(&self, term: Option<u64>, commands: Vec<Command>) -> Answer {
+        // Catch a panic, so that later commands don't wait forever.
+        let mut committing = pin!(AssertUnwindSafe(self.commit(term, commands)).catch_unwind());
+        let mut is_late = false;
+        loop {
+            if let Ok(answer) = timeout(self.submit_timeout, &mut committing).await {
+                if is_late && matches!(answer, Ok(Ok(_))) {
+                    tracing::info!("commands are committed again");
+                }
+                return answer.unwrap_or(Err(Failure::Unknown(ProposalError::NoReply)));
+            }
+            let error = ProposalError::Deadline(self.submit_timeout);
+            if !mem::replace(&mut is_late, true) {
+                tracing::warn!(%error, "a command was not committed in time");
+            }
+            if self.leading() != term {
+                return Err(Failure::Unknown(error));
+            }
+        }
+    }
+
+    /// Commits commands in the term that has admitted them. Returns the replies in the same order.
+    async fn commit(&self, admitted_in: Option<u64>, mut commands: Vec<Command>) -> Answer {
         self.note_leader(self.check_leading()?);
         if self.survey.time().is_none() {
             self.survey.ask().await;
         }
-        if self.must_restore() {
-            let skip = self.skip_for(Loss::Copy).await;
-            self.skip(skip).await?;
-            tracing::warn!("the allocator's data is a restored copy: IDs and codes skip far ahead");
-        } else if self.may_lack_grants() {
-            self.skip(Command::SkipAhead { restored: false }).await?;
-        }
+        self.skip_lost_ids().await?;
         let (term, at_ms) = self.stamp(commands.contains(&Command::ResetTime))?;
+        if admitted_in != Some(term) {
+            return Err(Failure::NotAppended(ProposalError::Unconfirmed));
+        }
         self.guard_creations(&mut commands);
         let plan = self.state.read(|replica| self.windows.lock().plan(term, &replica.state, &mut commands));
         let held_back = self.hold_back(term, &mut commands);
@@ -242,34 +290,23 @@ impl Proposer {
         Ok(self.windows.lock().answer(&plan, replies))
     }
 
-    /// Commits a command that skips IDs, as an entry of its own.
-    async fn skip(&self, command: Command) -> Answer {
-        self.windows.lock().close_all();
-        self.append(self.stamp(false)?, vec![command]).await
-    }
-
     /// Proves that no later leader had answered anybody when this call began: a majority of the voters answers new
     /// heartbeats in `term`. [`Self::leading`] can't prove that, because a leader learns late that it was replaced.
     async fn confirm(&self, term: u64) -> Result<(), Failure> {
-        let new_round = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(self.submit_timeout);
-        match self.raft.ensure_linearizable(new_round).await {
+        let mut membership = self.raft.server_metrics();
+        let read = loop {
+            drop(membership.borrow_and_update());
+            let new_round = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(self.submit_timeout);
+            tokio::select! {
+                biased;
+                read = self.raft.ensure_linearizable(new_round) => break read,
+                // If this member has become the only voter, openraft would wait for an answer that never comes.
+                Ok(()) = membership.changed() => {}
+            }
+        };
+        match read {
             Ok(read) if read.committed_leader_id().term == term => Ok(()),
             _ => Err(Failure::NotAppended(ProposalError::Unconfirmed)),
-        }
-    }
-
-    /// After a loss of log entries, rewrites commands that create namespaces as [`Command::Create`], even if an older
-    /// node sent them. That command pauses a namespace that can't skip the IDs it may have issued before the loss.
-    /// Without a loss, or while a member is too old, uses the older commands, so that all members can read the log.
-    fn guard_creations(&self, commands: &mut [Command]) {
-        let mut follows_loss = false;
-        for command in commands {
-            follows_loss |= matches!(command, Command::Recover(_) | Command::Restore | Command::Repair);
-            let Some((creation, never_existed)) = command.creation() else { continue };
-            follows_loss |= self.state.read(|replica| replica.state.restored_at_ms()) > 0;
-            let guarded = Command::Create { creation: creation.clone(), never_existed };
-            let is_readable = !self.survey.knows_older_than(guarded.entry_version());
-            *command = if follows_loss && is_readable { guarded } else { creation.into() };
         }
     }
 
@@ -290,56 +327,6 @@ impl Proposer {
             });
         });
         replies
-    }
-
-    /// Records the term of the first leader since this member started, which may be this member. Later calls do
-    /// nothing.
-    pub(super) fn note_leader(&self, term: u64) {
-        self.first_leader.get_or_init(|| term);
-    }
-
-    /// Makes the leader skip IDs, as after a restore from backup, before its first command in a term above `term`.
-    /// `None` cancels this.
-    pub(super) fn restore_after(&self, term: Option<u64>) {
-        *self.restoring_since.lock() = term;
-    }
-
-    fn must_restore(&self) -> bool {
-        let last_commands = self.state.read(|replica| replica.last_commands);
-        let is_restoring = self.restoring_since.lock().is_some_and(|term| last_commands <= Some(term));
-        is_restoring || (self.restored && self.may_lack_grants())
-    }
-
-    /// Chooses the command that skips the IDs that lost log entries may have granted.
-    pub(super) async fn skip_for(&self, loss: Loss) -> Command {
-        self.survey.ask().await;
-        let last_ms = self.state.read(|replica| replica.state.clock_ms());
-        let time = self.survey.time().filter(|time| time.is_agreed);
-        let knows_age = time.is_some_and(|time| last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
-        let loss = match loss {
-            _ if knows_age => loss,
-            Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
-            Loss::Copy | Loss::Unknown => Loss::Unknown,
-        };
-        // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
-        // down: if that member runs an older version, it needs an upgrade to catch up.
-        match (self.survey.knows_older_than(Command::Recover(loss).entry_version()), loss) {
-            (false, _) => Command::Recover(loss),
-            (true, Loss::Copy) => Command::Restore,
-            (true, _) => Command::Repair,
-        }
-    }
-
-    /// Whether grants may be missing from the log, because all members were down and may have been restored with older
-    /// data.
-    ///
-    /// No grant is missing once this member has applied a command that was proposed in the term of the first leader or
-    /// later: that leader was running after this member had started, and it skips IDs before its first command.
-    /// Commands of earlier terms prove nothing, even if they are new to this member: another member may have had them
-    /// on its disk.
-    fn may_lack_grants(&self) -> bool {
-        let last_commands = self.state.read(|replica| replica.last_commands);
-        self.had_log && last_commands.is_none_or(|last| self.first_leader.get().is_none_or(|first| last < *first))
     }
 
     /// Commits the commands as one log entry, with the term and timestamp from [`Self::stamp`].

@@ -100,8 +100,9 @@ impl Group {
         let raft = self.raft.metrics().borrow_watched().clone();
         let is_led = self.is_led(&raft);
         let leads = is_led && raft.state == ServerState::Leader;
-        metrics.is_leader.set(if leads { 1.0 } else { 0.0 });
-        metrics.has_leader.set(if is_led && raft.current_leader.is_some() { 1.0 } else { 0.0 });
+        let commits = !self.proposer.is_stuck();
+        metrics.is_leader.set(if leads && commits { 1.0 } else { 0.0 });
+        metrics.has_leader.set(if is_led && raft.current_leader.is_some() && commits { 1.0 } else { 0.0 });
         metrics.term.set(raft.current_term as f64);
         let before = last_term.replace(raft.current_term);
         metrics.elections.increment(before.map_or(0, |before| raft.current_term.saturating_sub(before)));

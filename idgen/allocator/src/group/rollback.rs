@@ -42,7 +42,7 @@ impl Group {
         let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.clock_ms;
         let skip = self.proposer.skip_for(Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } }).await;
         tracing::error!(?seen, "a node has seen entries that the allocators have lost: IDs and codes skip far ahead");
-        self.proposer.propose(skip).await?;
+        self.proposer.propose(None, skip).await?;
         *skipped_to_ms = seen.clock_ms;
         Ok(())
     }

@@ -11,14 +11,15 @@ use crate::rpc::Standing;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Group {
-    /// Watches the clocks, and after writes recreates the marker file that detects restored backups; never returns. Run
-    /// this next to a group from [`Group::open_single`]. The task of an
+    /// Watches the clocks and the commits, and after writes recreates the marker file that detects restored backups;
+    /// never returns. Run this next to a group from [`Group::open_single`]. The task of an
     /// [`AllocatorMember`](crate::member::AllocatorMember) includes it.
     pub async fn keep_up(&self) {
         let mut marked = 0;
         loop {
             sleep(INTERVAL).await;
             self.proposer.stamps.observe(self.survey.time());
+            self.proposer.uncommitted_for();
             let written = self.disk.entries_written();
             if std::mem::replace(&mut marked, written) != written {
                 self.renew_original().await;

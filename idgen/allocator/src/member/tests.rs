@@ -3,6 +3,7 @@
 mod batches;
 mod cluster;
 mod questions;
+mod settings;
 mod silence;
 mod windows;
 

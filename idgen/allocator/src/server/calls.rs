@@ -16,12 +16,12 @@ use openraft::raft::AppendEntriesRequest;
 use stint_idgen::allocator::{Command, NamespaceName, Reply};
 
 use super::super::codec::{decode_record, encode_record};
-use super::super::group::Group;
+use super::super::group::{Group, Outcome};
 use super::super::member::AllocatorMember;
 use super::super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::super::rpc::{
     CLUSTER, CONFIRMED, JoinRequest, LEADER, LEADERLESS, MAX_REQUEST, OriginRequest, REFUSED, Refusal, RefusalKind,
-    SENDER, Standing, TARGET, TIMELINE, VOTERS, path, put,
+    Replacement, SENDER, Standing, TARGET, TIMELINE, VOTERS, path, put,
 };
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
@@ -100,13 +100,27 @@ async fn answer_if_allowed(
     if is_raft {
         return Ok(Response::new(Full::new(answer_member(group, path, headers, body).await?)));
     }
+    answer_for_group(group, path, headers, &body).await
+}
+
+/// Answers a call of a node or an operator.
+async fn answer_for_group(
+    group: &Group,
+    path: &str,
+    headers: &HeaderMap,
+    body: &[u8],
+) -> Result<Response<Full<Bytes>>, Refusal> {
+    let open_call = path::has_commands(path).then(|| group.open_call()).transpose()?;
+    if open_call.is_some() {
+        group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
+    }
     // A call that another member has forwarded is not forwarded again.
     let (was_passed_on, seen) = (headers.contains_key(SENDER), Progress::of_headers(headers));
     let (answer, progress) = match path {
-        path::SUBMIT => submit(group, was_passed_on, seen, &body).await?,
+        path::SUBMIT => submit(group, was_passed_on, seen, body).await?,
+        path::REPLACE => Box::pin(replace(group, was_passed_on, seen, body)).await?,
         path::TAKE => {
-            group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
-            let Some(answer) = group.answer_batch(seen, &body, !was_passed_on).await? else {
+            let Some(answer) = group.answer_batch(seen, body, !was_passed_on).await? else {
                 return Ok(with_status(StatusCode::NOT_FOUND, ""));
             };
             answer
@@ -116,7 +130,7 @@ async fn answer_if_allowed(
                 if was_passed_on { group.own_leader(seen).await } else { group.confirmed_leader(seen).await };
             (encode_record(&leader).into(), progress)
         }
-        _ => (answer_client(group, path, was_passed_on, &body).await?, None),
+        _ => (answer_client(group, path, was_passed_on, body).await?, None),
     };
     let mut response = Response::new(Full::new(answer));
     Progress::put_into(progress, response.headers_mut());
@@ -155,6 +169,7 @@ fn max_body(path: &str) -> Option<usize> {
         | path::JOIN
         | path::SUBMIT
         | path::TAKE
+        | path::REPLACE
         | path::LEADER
         | path::STATUS
         | path::POOLS
@@ -223,22 +238,40 @@ async fn submit(
     body: &[u8],
 ) -> Result<(Bytes, Option<Progress>), Refusal> {
     let command = Command::decode(body).map_err(Refusal::unreadable)?;
-    group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
     let (reply, progress) = if was_passed_on {
         group.propose_after(seen, command).await?
     } else if is_administrative(&command) {
-        group.admin_log.record(&command, "requested").await;
-        let answer = group.submit_after(seen, command.clone()).await;
-        let has_failed = matches!(answer, Err(_) | Ok((Reply::Refused(_), _)));
-        group.admin_log.record(&command, if has_failed { "failed" } else { "done" }).await;
-        answer?
+        Box::pin(recorded(group, &command, group.submit_after(seen, command.clone()))).await?
     } else {
         group.submit_after(seen, command).await?
     };
     Ok((reply.encode().into(), progress))
 }
 
-/// Answers the other calls of a node or an operator.
+/// Like [`submit`], for a command that names the value that it replaces.
+async fn replace(
+    group: &Group,
+    was_passed_on: bool,
+    seen: Option<Progress>,
+    body: &[u8],
+) -> Result<(Bytes, Option<Progress>), Refusal> {
+    let change: Replacement = decode_record(body).map_err(Refusal::unreadable)?;
+    let command = change.new.clone().into();
+    let replacing = group.replace_after(seen, change, !was_passed_on);
+    let (reply, progress) = if was_passed_on { replacing.await? } else { recorded(group, &command, replacing).await? };
+    Ok((reply.encode().into(), progress))
+}
+
+/// Writes a command to the audit log, before and after it runs.
+async fn recorded(group: &Group, command: &Command, running: impl Future<Output = Outcome>) -> Outcome {
+    group.admin_log.record(command, "requested").await;
+    let outcome = running.await;
+    let has_failed = matches!(outcome, Err(_) | Ok((Reply::Refused(_), _)));
+    group.admin_log.record(command, if has_failed { "failed" } else { "done" }).await;
+    outcome
+}
+
+/// Answers the calls that have no commands.
 async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
     if !was_passed_on
         && let Some(path) = [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::EXPORT]

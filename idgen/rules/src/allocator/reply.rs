@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, DecodeError};
-use super::{HolderId, NamespaceName, NamespaceSpec, PatternStatus};
+use super::{HolderId, NamespaceName, NamespaceSpec, PatternStatus, Setting};
 use crate::IdRange;
 use crate::snowflake::{Epoch, WorkerId, WorkerRange};
 
@@ -344,6 +344,10 @@ pub enum Refusal {
     /// A new periodic or scrambled namespace must not match a pattern such as `tickets.*`. Holds the pattern's prefix.
     #[error("the name matches the pattern `{0}*`, whose namespaces are plain counters")]
     ShapeInPattern(NamespaceName),
+    /// The leader didn't add the command to the log, because its sender may have missed a change of the setting that it
+    /// replaces. Holds the current value.
+    #[error("the settings of `{}` were changed at the same time; try again", .0.name())]
+    SettingChanged(Setting),
 }
 
 impl Reply {

@@ -13,7 +13,7 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
             format!("{refusal}; an admin can end the pause: see \"Resume a namespace\" in docs/running/backup.md"),
         ),
         Refusal::FloorTooLow { .. } => Problem::field(ProblemKind::InvalidField, "floor", refusal.to_string()),
-        Refusal::MemberIsOlder(_) | Refusal::ImportUnfinished => {
+        Refusal::MemberIsOlder(_) | Refusal::ImportUnfinished | Refusal::SettingChanged(_) => {
             Problem::new(ProblemKind::Unavailable, refusal.to_string())
         }
         _ => return None,

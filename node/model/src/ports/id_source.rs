@@ -139,16 +139,7 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     async fn create_namespace(&self, creation: Creation, never_existed: bool)
     -> Result<(NamespaceSpec, bool), IdError>;
 
-    /// Changes the settings of a namespace that can be changed, and returns the new settings. After a quota is raised,
-    /// IDs are available at once.
-    async fn update_namespace(
-        &self,
-        name: &NamespaceName,
-        quota: Option<u64>,
-        max_block: u64,
-    ) -> Result<NamespaceSpec, IdError>;
-
-    /// Makes the IDs of a namespace available at once, after its limit was raised or its pause has ended.
+    /// Makes the IDs of a namespace available at once, after its limit or quota was raised, or its pause has ended.
     fn reopen(&self, name: &NamespaceName);
 }
 

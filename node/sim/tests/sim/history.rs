@@ -32,6 +32,10 @@ pub(crate) enum Event {
     WantsOrdered { process: u64, namespace: NamespaceName },
     /// The allocators have confirmed the operator's floor for an ordered namespace.
     FloorRaised { namespace: NamespaceName, floor: u64 },
+    /// The operator begins to raise a namespace's quota (field 0) or block size (field 1).
+    RaisesSetting { field: usize },
+    /// The allocators have confirmed that change. The namespace then had this quota and block size.
+    SettingRaised { field: usize, values: [u64; 2] },
     /// A node issued IDs.
     Drew { process: u64, namespace: NamespaceName, range: IdRange },
     /// A node issued Snowflake IDs. `lease` is the lease of the last one.

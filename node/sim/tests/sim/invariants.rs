@@ -11,6 +11,7 @@ pub(crate) mod progress_with_a_majority;
 mod ranges_disjoint;
 pub(crate) mod replicas_agree;
 mod retries_idempotent;
+mod settings_stay;
 pub(crate) mod time_follows_majority;
 mod worker_windows_disjoint;
 
@@ -47,6 +48,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(retries_idempotent::RetriesIdempotent::default()),
         Box::new(worker_windows_disjoint::WorkerWindowsDisjoint::default()),
         Box::new(floor_monotonic::FloorMonotonic::default()),
+        Box::new(settings_stay::SettingsStay::default()),
         Box::new(accounting::Accounting::default()),
         Box::new(one_leader_per_term::OneLeaderPerTerm::default()),
         Box::new(one_volume_per_number::OneVolumePerNumber::default()),

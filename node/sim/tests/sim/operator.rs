@@ -1,14 +1,14 @@
-//! The operator: creates the namespaces, retires worker IDs, and changes the members when the nemesis tells it to.
-//! After the last fault, it ends the pause of the periodic namespace.
+//! The operator: creates the namespaces, changes their settings, retires worker IDs, and changes the members when the
+//! nemesis tells it to. After the last fault, it ends the pause of the periodic namespace.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join_all, join3};
+use futures_util::future::{join_all, join4};
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply};
+use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply, Setting};
 use stint_idgen::snowflake::WORKERS;
 use stint_model::ports::coordination::{Allocator, MemberChange};
 use tokio::time::{sleep, timeout};
@@ -23,6 +23,8 @@ use crate::random::Random;
 const CHANGED_WITHIN: Duration = Duration::from_secs(4);
 /// The number of concurrent commands.
 const AT_ONCE: usize = 100;
+/// A quota that no run reaches.
+const AMPLE_QUOTA: u64 = 1 << 48;
 
 /// The operator's machine and its tasks.
 pub(crate) struct Operator {
@@ -86,7 +88,14 @@ impl Operator {
             self.take_workers(&allocator, left).await;
         }
         self.ready.store(true, Ordering::Relaxed);
-        join3(self.change_members(&allocator), self.resume(&allocator), self.raise_floors(&allocator, random)).await;
+        let settings = join_all([0, 1].map(|field| self.raise_setting(&allocator, field, random.fork())));
+        join4(
+            self.change_members(&allocator),
+            self.resume(&allocator),
+            self.raise_floors(&allocator, random),
+            settings,
+        )
+        .await;
         Ok(())
     }
 
@@ -134,6 +143,29 @@ impl Operator {
                 self.history.record(&Event::FloorRaised { namespace, floor });
             }
             sleep(random.ms(500..=2_500)).await;
+        }
+    }
+
+    /// Until the faults end, raises the quota or the block size of a namespace by one, and leaves the other as it is.
+    async fn raise_setting(&self, allocator: &dyn Allocator, field: usize, mut random: Random) {
+        let setting = |quota, max_block| Setting::Namespace { name: kinds::name(kinds::SCRAMBLED), quota, max_block };
+        let mut known = (None, 1);
+        while !self.may_resume.load(Ordering::Relaxed) {
+            let mut values = [known.0.unwrap_or(AMPLE_QUOTA), known.1];
+            values[field] += 1;
+            self.history.record(&Event::RaisesSetting { field });
+            match allocator.replace(setting(known.0, known.1), setting(Some(values[0]), values[1])).await {
+                Ok(Reply::Refused(Refusal::SettingChanged(Setting::Namespace { quota, max_block, .. }))) => {
+                    known = (quota, max_block);
+                    continue;
+                }
+                Ok(Reply::Namespace { spec, .. }) => {
+                    known = (spec.quota, spec.max_block);
+                    self.history.record(&Event::SettingRaised { field, values });
+                }
+                _ => {}
+            }
+            sleep(random.ms(200..=2_000)).await;
         }
     }
 

@@ -28,7 +28,10 @@ pub fn member_metrics(registry: &Registry) -> MemberMetrics {
     registry.describe_gauge("stint_id_namespace_used_ratio", help);
     MemberMetrics {
         is_leader: gauge("stint_raft_is_leader", "1 if this member is the leader, otherwise 0."),
-        has_leader: gauge("stint_raft_has_leader", "1 if this member knows a leader, otherwise 0."),
+        has_leader: gauge(
+            "stint_raft_has_leader",
+            "1 if this member knows a leader, and none of its entries has waited for a commit for 3 s. Otherwise 0.",
+        ),
         term: gauge("stint_raft_term", "Current Raft term."),
         last_log_index: gauge("stint_raft_last_log_index", "Index of the last log entry."),
         applied_index: gauge("stint_raft_applied_index", "Index of the last applied log entry."),

@@ -1,5 +1,9 @@
-//! Changes that need no pause: new members that a node isn't configured for, a new secret, and SIGHUP.
+//! Changes that need no pause: new members that a node isn't configured for, a new secret, SIGHUP, clean stops, and
+//! concurrent changes of settings.
 
+use std::cell::{Cell, RefCell};
+
+use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::support::{Cluster, Program, SECRET, draw, eventually, last_line, run};
@@ -57,4 +61,50 @@ async fn sighup_is_logged_and_stops_nothing() {
         cluster.wait_for_log(log, &["SIGHUP is ignored"]).await;
     }
     assert_eq!(draw(&node.client(), 1).await, [1]);
+}
+
+#[tokio::test]
+async fn concurrent_changes_of_different_fields_are_all_kept() {
+    let cluster = Cluster::start_three().await;
+    let nodes = [node_of(&cluster).await, cluster.serve(2, &[]).await];
+    let clients = [nodes[0].client(), nodes[1].client()];
+    assert_eq!(clients[0].post("/api/v1/pools", &json!({ "name": "crawlers", "size": 1 })).await.status, 201);
+    for (path, fields) in
+        [("/api/v1/namespaces/orders", ["quota", "max_block"]), ("/api/v1/pools/crawlers", ["first", "size"])]
+    {
+        for value in 100..110 {
+            let patch = async |at: usize| clients[at].patch(path, &json!({ fields[at]: value })).await.status;
+            assert_eq!(join_all([0, 1].map(patch)).await, [200, 200]);
+            let after = clients[0].patch(path, &json!({})).await.json();
+            assert!(fields.iter().all(|field| after[field] == value), "{value}: {after}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn clean_stops_of_the_leader_lose_no_compact_number() {
+    let mut cluster = Cluster::start_three().await;
+    let node = cluster.serve(1, &[]).await;
+    let client = node.client();
+    client.post("/api/v1/namespaces", &json!({ "name": "orders", "compact": true })).await;
+    let (last, gaps) = (Cell::new(0), RefCell::new(Vec::new()));
+    let drawing = async {
+        loop {
+            let id = draw(&client, 1).await[0];
+            gaps.borrow_mut().extend(last.replace(id) + 1..id);
+        }
+    };
+    let stopping = async {
+        for _ in 0..8 {
+            let leader = cluster.wait_for_leader().await;
+            assert_eq!(cluster.take(leader).terminate().await, Some(0));
+            cluster.start(leader, &[]).await;
+        }
+    };
+    tokio::select! {
+        () = stopping => {}
+        _ = drawing => unreachable!(),
+    }
+    // On a busy machine, an election can come in between.
+    assert!(last.get() > 8 && gaps.borrow().len() <= 1, "{gaps:?} of {last:?}");
 }

@@ -45,7 +45,7 @@ pub(super) fn set_cut(cluster: &Cluster, from: &[u64], to: &[u64], is_on: bool) 
     }
 }
 
-fn set_fault(cluster: &Cluster, members: &[u64], fault: &str, is_on: bool) {
+pub(super) fn set_fault(cluster: &Cluster, members: &[u64], fault: &str, is_on: bool) {
     for member in members {
         let file = cluster.dir.path().join(format!("faults-{member}/{fault}"));
         if is_on { fs::write(file, "") } else { fs::remove_file(file) }.unwrap();
@@ -66,8 +66,15 @@ async fn verdict(cluster: &Cluster) -> String {
     String::from_utf8(cluster.command(&["status"]).await.stdout).unwrap().lines().last().unwrap().to_owned()
 }
 
-async fn wait_for_readiness(node: &Program, status: u16) {
+pub(super) async fn wait_for_readiness(node: &Program, status: u16) {
     eventually("/readyz/ids", || async { node.admin_client().get("/readyz/ids").await.status == status }).await;
+}
+
+/// Waits until the metric behind the alert `StintNoLeader` has this value on all members.
+pub(super) async fn wait_for_has_leader(cluster: &Cluster, value: u64) {
+    for admin in [1, 2, 3].map(|member| cluster.node(member).admin_client()) {
+        eventually("the metric", || async { admin.sample("stint_raft_has_leader").await == Some(value) }).await;
+    }
 }
 
 #[tokio::test]
@@ -111,6 +118,7 @@ async fn a_stall_of_all_disks_is_reported_and_ends_no_member() {
     assert!(shown.starts_with("UNHEALTHY") && shown.contains("so nodes get no new IDs"), "{shown}");
     wait_for_readiness(&node, 503).await;
     assert_eq!(node.admin_client().get("/readyz").await.status, 200, "it has reserved IDs");
+    wait_for_has_leader(&cluster, 0).await;
     set_fault(&cluster, &[1, 2, 3], DISK_HANGS, false);
     cluster.wait_for_verdict("healthy: ").await;
     wait_for_readiness(&node, 200).await;

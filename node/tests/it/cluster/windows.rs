@@ -4,7 +4,8 @@ use futures_util::future::join_all;
 use serde_json::json;
 use stint_testbed::order::OrderHistory;
 
-use super::sickness::{faults_of, serve_ordered, set_cut};
+use super::sickness::{faults_of, serve_ordered, set_cut, set_fault, wait_for_has_leader, wait_for_readiness};
+use crate::support::faults::DISK_HANGS;
 use crate::support::{Cluster, Program, draw, eventually, in_parallel, run_client};
 
 const WINDOW: (&str, &str) = ("STINT_CLUSTER__ORDERED_WINDOW", "10000");
@@ -15,8 +16,7 @@ async fn next_id(node: &Program) -> Option<u64> {
     answer.json()["ids"][0].as_u64()
 }
 
-#[tokio::test]
-async fn ids_rise_in_the_order_of_the_requests_through_frozen_cut_off_and_returning_leaders() {
+async fn start_with_windows() -> Cluster {
     let mut cluster = Cluster::of(3);
     for member in 1..=3 {
         let mut settings = faults_of(&cluster, member).await;
@@ -24,6 +24,12 @@ async fn ids_rise_in_the_order_of_the_requests_through_frozen_cut_off_and_return
         cluster.start_with(member, &settings).await;
     }
     cluster.wait_for_leader().await;
+    cluster
+}
+
+#[tokio::test]
+async fn ids_rise_in_the_order_of_the_requests_through_frozen_cut_off_and_returning_leaders() {
+    let mut cluster = start_with_windows().await;
     let (busy, rare) = (serve_ordered(&cluster).await, cluster.serve(2, &[]).await);
     let history = OrderHistory::default();
     let clients = join_all((0..3).map(|_| async {
@@ -83,4 +89,26 @@ async fn ids_are_consecutive_need_few_writes_and_obey_a_floor_inside_the_window(
     let said = run_client(&node, &["namespaces", "set", "orders", "--floor", "25000"]).await.stderr;
     assert!(String::from_utf8(said).unwrap().contains("may have been issued"));
     assert!((25_000..=30_003).contains(&draw(&client, 1).await[0]));
+}
+
+#[tokio::test]
+async fn while_the_followers_disks_hang_retries_take_no_ids_and_nothing_looks_well() {
+    let cluster = start_with_windows().await;
+    let node = serve_ordered(&cluster).await;
+    let (client, leader) = (node.client(), cluster.wait_for_leader().await);
+    let followers = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    draw(&client, 10_000).await;
+    draw(&client, 1).await;
+    set_fault(&cluster, &followers, DISK_HANGS, true);
+    let beyond_the_window = json!({ "namespace": "orders", "count": 20_000 });
+    assert_eq!(client.post("/api/v1/ids", &beyond_the_window).await.status, 503);
+    wait_for_readiness(&node, 503).await;
+    wait_for_has_leader(&cluster, 0).await;
+    assert_eq!(next_id(&cluster.serve(2, &[]).await).await, None);
+    assert_eq!(node.admin_client().get("/readyz/ids").await.status, 503);
+    set_fault(&cluster, &followers, DISK_HANGS, false);
+    wait_for_has_leader(&cluster, 1).await;
+    cluster.wait_for_verdict("healthy: ").await;
+    let granted = client.get("/api/v1/namespaces/orders").await.json()["granted"].as_u64().unwrap();
+    assert!(granted < 60_000, "{granted} IDs are granted, so the failed request was committed twice");
 }

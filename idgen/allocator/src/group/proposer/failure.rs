@@ -20,6 +20,8 @@ pub(in crate::group) enum ProposalError {
     Disk(String),
     #[error("the disk has not answered for {} ms", .0.as_millis())]
     Stalled(Duration),
+    #[error("a majority has stored no entry for {} ms; check the allocators' disks", .0.as_millis())]
+    Uncommitted(Duration),
     #[error("too few members have said what their clocks show")]
     NoTime,
     #[error("this member has stopped")]

@@ -6,6 +6,7 @@ use stint_idgen::allocator::{Command, Reply};
 use tokio::sync::oneshot;
 
 use super::failure::Failure;
+use super::overwrites::Precondition;
 use crate::rpc::MAX_REQUEST;
 use crate::types::MAX_COMMANDS;
 
@@ -29,6 +30,8 @@ pub(super) struct Queue {
 pub(super) struct Waiting {
     pub(super) ticket: u64,
     pub(super) commands: Vec<Command>,
+    /// Only a call with a single command can have one.
+    pub(super) precondition: Option<Precondition>,
     pub(super) bytes: usize,
     pub(super) answer: oneshot::Sender<Answer>,
 }

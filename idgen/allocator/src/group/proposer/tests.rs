@@ -76,7 +76,7 @@ async fn a_command_that_times_out_in_the_queue_is_never_proposed() {
     let disk = TestDisk::default();
     let (group, mut asking) = busy(&disk, Duration::from_secs(30)).await;
     // The deadline has already passed, so the caller gives up as soon as the command is in the queue.
-    let second = group.proposer.propose_until(Instant::now(), vec![grant(2, 1)]).await.unwrap_err();
+    let second = group.proposer.propose_until(Instant::now(), None, vec![grant(2, 1)]).await.unwrap_err();
     assert!(matches!(second, Failure::NotAppended(ProposalError::Deadline(_))), "{second:?}");
     disk.hold(false);
     asking.join_next().await.unwrap().unwrap().unwrap();
@@ -106,11 +106,17 @@ async fn an_entry_that_takes_too_long_has_an_unknown_outcome_and_delays_no_other
 async fn an_entry_takes_no_more_bytes_than_one_command_of_the_largest_size() {
     let (answer, _kept) = oneshot::channel();
     let mut queue = Queue::default();
-    queue.waiting.push_back(Waiting { ticket: 0, commands: vec![create_links()], bytes: MAX_BYTES, answer });
+    queue.waiting.push_back(Waiting {
+        ticket: 0,
+        commands: vec![create_links()],
+        precondition: None,
+        bytes: MAX_BYTES,
+        answer,
+    });
     for ticket in 1..=3_000 {
         let bytes = if ticket < 100 { MAX_BYTES / 10 } else { 1 };
         let (answer, _) = oneshot::channel();
-        queue.waiting.push_back(Waiting { ticket, commands: vec![create_links()], bytes, answer });
+        queue.waiting.push_back(Waiting { ticket, commands: vec![create_links()], precondition: None, bytes, answer });
     }
     let sizes: Vec<_> = std::iter::from_fn(|| queue.take()).map(|taken| taken.len()).collect();
     assert_eq!(sizes[..3], [1, 10, 10]);

@@ -1,5 +1,6 @@
 //! A leader issues IDs from its memory only while a majority confirms that it leads.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,6 +59,26 @@ async fn after_growth_to_five_voters_two_of_the_first_three_confirm_nothing() {
     }
     leader.submit(take(1)).await.unwrap_err();
     cluster.stop().await;
+}
+
+#[tokio::test]
+async fn no_request_fails_while_the_leader_becomes_the_only_voter() {
+    // In most runs, a confirmation is in progress at that moment.
+    for _ in 0..3 {
+        let (cluster, leader) = with_window(2).await;
+        let is_removed = Cell::new(false);
+        let removing = async {
+            leader.change_members(MemberChange::Remove { node_id: 3 - leader.identity().node_id }).await.unwrap();
+            is_removed.set(true);
+        };
+        let taking = async {
+            while !is_removed.get() {
+                leader.submit(take(1)).await.unwrap();
+            }
+        };
+        tokio::join!(removing, taking);
+        cluster.stop().await;
+    }
 }
 
 #[tokio::test]

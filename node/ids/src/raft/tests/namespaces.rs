@@ -79,13 +79,11 @@ async fn a_quota_raised_through_this_node_applies_immediately() {
     for raised in [Some(160), None] {
         let started = Instant::now();
         assert!(issue(&node, 10).await.is_err());
-        let spec = node.ids.update_namespace(&name("orders"), raised, 1 << 20).await.unwrap();
-        assert_eq!(spec.quota, raised);
+        rig.allocator.apply(Command::UpdateNamespace { name: name("orders"), quota: raised, max_block: 1 << 20 });
+        node.ids.reopen(&name("orders"));
         assert_eq!(issue(&node, 10).await.unwrap().len(), 1);
         assert_eq!(started.elapsed(), Duration::ZERO);
     }
-    let unknown = node.ids.update_namespace(&name("unknown"), None, 1).await;
-    assert!(matches!(unknown, Err(IdError::Refused(Refusal::UnknownNamespace(_)))), "{unknown:?}");
 }
 
 #[tokio::test(start_paused = true)]

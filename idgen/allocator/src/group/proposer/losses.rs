@@ -1,0 +1,91 @@
+//! What the leader does if log entries may be lost: it skips the IDs that they may have granted, before any other command.
+
+use stint_idgen::allocator::{Command, Loss};
+
+use super::{Answer, Failure, Proposer};
+use crate::ports::coordination::Condition;
+
+impl Proposer {
+    /// Skips IDs if this is the first command after a restore, or after all members were down.
+    pub(super) async fn skip_lost_ids(&self) -> Result<(), Failure> {
+        if self.must_restore() {
+            let skip = self.skip_for(Loss::Copy).await;
+            self.skip(skip).await?;
+            tracing::warn!("the allocator's data is a restored copy: IDs and codes skip far ahead");
+        } else if self.may_lack_grants() {
+            self.skip(Command::SkipAhead { restored: false }).await?;
+        }
+        Ok(())
+    }
+
+    /// Commits a command that skips IDs, as an entry of its own.
+    async fn skip(&self, command: Command) -> Answer {
+        self.windows.lock().close_all();
+        self.append(self.stamp(false)?, vec![command]).await
+    }
+
+    /// After a loss of log entries, rewrites commands that create namespaces as [`Command::Create`], even if an older
+    /// node sent them. That command pauses a namespace that can't skip the IDs it may have issued before the loss.
+    /// Without a loss, or while a member is too old, uses the older commands, so that all members can read the log.
+    pub(super) fn guard_creations(&self, commands: &mut [Command]) {
+        let mut follows_loss = false;
+        for command in commands {
+            follows_loss |= matches!(command, Command::Recover(_) | Command::Restore | Command::Repair);
+            let Some((creation, never_existed)) = command.creation() else { continue };
+            follows_loss |= self.state.read(|replica| replica.state.restored_at_ms()) > 0;
+            let guarded = Command::Create { creation: creation.clone(), never_existed };
+            let is_readable = !self.survey.knows_older_than(guarded.entry_version());
+            *command = if follows_loss && is_readable { guarded } else { creation.into() };
+        }
+    }
+
+    /// Records the term of the first leader since this member started, which may be this member. Later calls do
+    /// nothing.
+    pub(in crate::group) fn note_leader(&self, term: u64) {
+        self.first_leader.get_or_init(|| term);
+    }
+
+    /// Makes the leader skip IDs, as after a restore from backup, before its first command in a term above `term`.
+    /// `None` cancels this.
+    pub(in crate::group) fn restore_after(&self, term: Option<u64>) {
+        *self.restoring_since.lock() = term;
+    }
+
+    fn must_restore(&self) -> bool {
+        let last_commands = self.state.read(|replica| replica.last_commands);
+        let is_restoring = self.restoring_since.lock().is_some_and(|term| last_commands <= Some(term));
+        is_restoring || (self.restored && self.may_lack_grants())
+    }
+
+    /// Chooses the command that skips the IDs that lost log entries may have granted.
+    pub(in crate::group) async fn skip_for(&self, loss: Loss) -> Command {
+        self.survey.ask().await;
+        let last_ms = self.state.read(|replica| replica.state.clock_ms());
+        let time = self.survey.time().filter(|time| time.is_agreed);
+        let knows_age = time.is_some_and(|time| last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
+        let loss = match loss {
+            _ if knows_age => loss,
+            Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
+            Loss::Copy | Loss::Unknown => Loss::Unknown,
+        };
+        // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
+        // down: if that member runs an older version, it needs an upgrade to catch up.
+        match (self.survey.knows_older_than(Command::Recover(loss).entry_version()), loss) {
+            (false, _) => Command::Recover(loss),
+            (true, Loss::Copy) => Command::Restore,
+            (true, _) => Command::Repair,
+        }
+    }
+
+    /// Whether grants may be missing from the log, because all members were down and may have been restored with older
+    /// data.
+    ///
+    /// No grant is missing once this member has applied a command that was proposed in the term of the first leader or
+    /// later: that leader was running after this member had started, and it skips IDs before its first command.
+    /// Commands of earlier terms prove nothing, even if they are new to this member: another member may have had them
+    /// on its disk.
+    fn may_lack_grants(&self) -> bool {
+        let last_commands = self.state.read(|replica| replica.last_commands);
+        self.had_log && last_commands.is_none_or(|last| self.first_leader.get().is_none_or(|first| last < *first))
+    }
+}
