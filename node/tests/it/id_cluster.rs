@@ -2,66 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
-use tempfile::TempDir;
-
-use crate::support::{Client, Program, RespClient, SECRET, commands, draw, eventually, free_address, run, shell};
-
-const KEY: &str = "the-admin-key-of-this-test";
-const SETTINGS: [(&str, &str); 3] =
-    [("STINT_CLUSTER_SECRET", SECRET), ("STINT_ADMIN_KEY", KEY), ("STINT_HTTP__DRAIN_DELAY", "0s")];
-
-/// The addresses and the data of three members.
-struct Trio {
-    dir: TempDir,
-    cluster: [String; 3],
-    http: [String; 3],
-    resp: [String; 3],
-}
-
-impl Trio {
-    fn new() -> Self {
-        let three = || [(); 3].map(|()| free_address());
-        Self { dir: tempfile::tempdir().unwrap(), cluster: three(), http: three(), resp: three() }
-    }
-
-    /// Starts the member at this index.
-    async fn start(&self, index: usize, flags: &[&str]) -> Program {
-        let [first, second, third] = &self.cluster;
-        let line = format!(
-            "allocator --node-id {} --listen {} --http-listen {} --resp-listen {} --admin-listen 127.0.0.1:0 \
-             --peers 1={first},2={second},3={third} --bootstrap",
-            index + 1,
-            self.cluster[index],
-            self.http[index],
-            self.resp[index],
-        );
-        let data = self.dir.path().join(index.to_string());
-        let mut arguments: Vec<&str> = line.split(' ').collect();
-        arguments.extend(["--data-dir", data.to_str().unwrap()]);
-        arguments.extend(flags);
-        Program::start_role(&arguments, &SETTINGS, &data.with_extension("log")).await
-    }
-
-    /// Starts all three, and creates the namespace `orders`.
-    async fn start_all(&self) -> Vec<Program> {
-        let mut members = Vec::new();
-        for index in 0..3 {
-            members.push(self.start(index, &["--serve-ids"]).await);
-        }
-        for member in &members {
-            let admin = member.admin_client();
-            eventually("a ready member", || async { admin.get("/readyz").await.text() == "ok\n" }).await;
-        }
-        let created = self.client(0).post("/api/v1/namespaces", &json!({"name": "orders"})).await;
-        assert_eq!(created.status, 201, "{created:?}");
-        members
-    }
-
-    fn client(&self, index: usize) -> Client {
-        Client::new(format!("http://{}", self.http[index]), Some(KEY))
-    }
-}
+use crate::support::trio::{KEY, SETTINGS, Trio};
+use crate::support::{RespClient, commands, draw, eventually, free_address, run, shell};
 
 #[tokio::test]
 async fn each_member_issues_ids_and_a_leader_that_stops_returns_its_blocks_and_hands_over() {
@@ -79,8 +21,7 @@ async fn each_member_issues_ids_and_a_leader_that_stops_returns_its_blocks_and_h
     }
     assert_eq!(ids.len(), 18);
 
-    let status = trio.client(0).get("/api/v1/cluster").await.json();
-    let leader = usize::try_from(status["leader"].as_u64().unwrap()).unwrap() - 1;
+    let leader = trio.leader(0).await.unwrap();
     let other = trio.client((leader + 1) % 3);
     assert_eq!(members.remove(leader).terminate().await, Some(0));
     let log = std::fs::read_to_string(trio.dir.path().join(format!("{leader}.log"))).unwrap();
@@ -88,6 +29,16 @@ async fn each_member_issues_ids_and_a_leader_that_stops_returns_its_blocks_and_h
     let namespace = other.get("/api/v1/namespaces/orders").await.json();
     assert!(namespace["returned"].as_u64().unwrap() > 0, "{namespace}");
     assert!(draw(&other, 5_000).await.into_iter().all(|id| ids.insert(id)));
+}
+
+#[tokio::test]
+async fn a_leader_that_stops_hands_over_while_it_still_answers() {
+    let trio = Trio { settings: vec![("STINT_HTTP__DRAIN_DELAY", "20s")], ..Trio::new() };
+    let members = trio.start_all().await;
+    let leader = trio.leader(0).await.unwrap();
+    members[leader].signal("TERM").await;
+    eventually("another leader", || async { trio.leader(leader).await.is_some_and(|new| new != leader) }).await;
+    assert_eq!(draw(&trio.client(leader), 1).await, [1]);
 }
 
 #[tokio::test]

@@ -17,6 +17,7 @@ pub(crate) mod resp;
 pub(crate) mod short_domains;
 pub(crate) mod sso;
 pub(crate) mod statistics;
+pub(crate) mod trio;
 
 pub(crate) use stint_testbed::http::{Client, Response};
 pub(crate) use stint_testbed::installed::faketime;

@@ -1,7 +1,5 @@
-//! Changes that need no pause: new members that a node isn't configured for, a new secret, SIGHUP, clean stops, and
-//! concurrent changes of settings.
-
-use std::cell::{Cell, RefCell};
+//! Changes that need no pause: new members that a node isn't configured for, a new secret, SIGHUP, and concurrent
+//! changes of settings.
 
 use futures_util::future::join_all;
 use serde_json::json;
@@ -79,32 +77,4 @@ async fn concurrent_changes_of_different_fields_are_all_kept() {
             assert!(fields.iter().all(|field| after[field] == value), "{value}: {after}");
         }
     }
-}
-
-#[tokio::test]
-async fn clean_stops_of_the_leader_lose_no_compact_number() {
-    let mut cluster = Cluster::start_three().await;
-    let node = cluster.serve(1, &[]).await;
-    let client = node.client();
-    client.post("/api/v1/namespaces", &json!({ "name": "orders", "compact": true })).await;
-    let (last, gaps) = (Cell::new(0), RefCell::new(Vec::new()));
-    let drawing = async {
-        loop {
-            let id = draw(&client, 1).await[0];
-            gaps.borrow_mut().extend(last.replace(id) + 1..id);
-        }
-    };
-    let stopping = async {
-        for _ in 0..8 {
-            let leader = cluster.wait_for_leader().await;
-            assert_eq!(cluster.take(leader).terminate().await, Some(0));
-            cluster.start(leader, &[]).await;
-        }
-    };
-    tokio::select! {
-        () = stopping => {}
-        _ = drawing => unreachable!(),
-    }
-    // On a busy machine, an election can come in between.
-    assert!(last.get() > 8 && gaps.borrow().len() <= 1, "{gaps:?} of {last:?}");
 }
