@@ -250,7 +250,7 @@ class _Server:
 
     def take_connection(self) -> http.client.HTTPConnection | None:
         for connection, (server, expires) in reversed(_idle.copy().items()):
-            if server is self and _idle.pop(connection, None):
+            if server is self and _idle.pop(connection, False):
                 if time.monotonic() < expires and _is_open(connection.sock):
                     return connection
                 connection.close()
@@ -694,7 +694,7 @@ def _is_open(idle: socket.socket) -> bool:
 def _disconnect(servers: list[_Server]) -> None:
     """Closes the idle connections. This neither reads nor writes, so after a fork it doesn't disturb the parent."""
     for connection, (server, _) in _idle.copy().items():
-        if server in servers and _idle.pop(connection, None):
+        if server in servers and _idle.pop(connection, False):
             connection.close()
 
 
