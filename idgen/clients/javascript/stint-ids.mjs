@@ -463,16 +463,19 @@ export class Ids {
     // Programs may have given `fetch` a proxy or authorities, so it stays the default.
     const send = server.agent ? fetchWith(server.agent) : fetch;
     const isReused = server.agent || (server.url.protocol === 'https:' && !server.hasFailed);
-    const answer = await send(server.url, {
-      method: 'POST',
-      headers: isReused ? this.#headers : { ...this.#headers, ...closingHeaders },
-      body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
-      redirect: 'manual',
-      signal: AbortSignal.timeout(this.#options.timeout),
-    }).catch((error) => {
-      // Node.js 18.12 refuses this header, and 18.15 accepts it.
-      if (error.cause?.message === 'invalid connection header') closingHeaders = {};
-      throw error;
+    const post = () =>
+      send(server.url, {
+        method: 'POST',
+        headers: isReused ? this.#headers : { ...this.#headers, ...closingHeaders },
+        body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
+        redirect: 'manual',
+        signal: AbortSignal.timeout(this.#options.timeout),
+      });
+    const answer = await post().catch((error) => {
+      // Node.js 18.12 refuses this header before it sends anything, and 18.15 accepts it.
+      if (error.cause?.message !== 'invalid connection header') throw error;
+      closingHeaders = {};
+      return post();
     });
     const text = await readText(answer.body ?? []);
     let body;

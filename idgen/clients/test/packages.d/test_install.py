@@ -181,8 +181,7 @@ class Java(Package):
         project.write("application.properties", re.sub(r"http://node-\d:8080", NODE, properties))
         jars = ["commons-logging", *(f"spring3-{part}" for part in ("aop", "beans", "context", "core", "expression"))]
         classes = ":".join([".", f"stint-ids-{VERSION}.jar", *(f"/usr/share/java/{name}.jar" for name in jars)])
-        # Spring 4 defines its proxies through a method that Java has closed since.
-        java = 'java --add-opens=java.base/java.lang=ALL-UNNAMED -XX:TieredStopAtLevel=1 -cp "$1" UseSpring'
+        java = 'java -XX:TieredStopAtLevel=1 -cp "$1" UseSpring'
         number, after_close = project.run(f'javac -proc:none -cp "$1" *.java\n{java}', classes).splitlines()
         self.check_id(number)
         self.assertEqual(after_close, "the client is closed")
