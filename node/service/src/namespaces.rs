@@ -176,17 +176,19 @@ impl ManageNamespaces {
         old: NamespaceSpec,
         change: NamespaceChange,
     ) -> Result<NamespaceSpec, IdError> {
-        let changed = |current: &Setting| {
+        let changed = move |current: &Setting| {
             let Setting::Namespace { quota, max_block, .. } = *current else {
                 unreachable!("{current:?} is no namespace")
             };
             let (quota, max_block) = (change.quota.unwrap_or(quota), change.max_block.unwrap_or(max_block));
-            Ok::<_, IdError>(Setting::Namespace { name: name.clone(), quota, max_block })
+            Ok::<_, IdError>(Setting::Namespace { name: current.name().clone(), quota, max_block })
         };
         let reply = self.writer.change(&*self.allocator, Setting::of_namespace(name, &old), changed).await?;
         let Reply::Namespace { spec, .. } = reply else { unreachable!("unexpected reply to an update: {reply:?}") };
         self.issuer.reopen(name);
-        Ok(spec)
+        // A concurrent change may have overwritten this one in the same commit.
+        let (quota, max_block) = (change.quota.unwrap_or(spec.quota), change.max_block.unwrap_or(spec.max_block));
+        Ok(NamespaceSpec { quota, max_block, ..spec })
     }
 
     /// The namespace with this name. It can be one of Stint's own.

@@ -98,6 +98,7 @@ impl ManagePatterns {
             let setting = |max_namespaces| Setting::Pattern { prefix: prefix.clone(), max_namespaces };
             let writing = self.writer.set(&*self.allocator, setting(pattern.max_namespaces), setting(most));
             (pattern, _) = self.apply(by, prefix, ("pattern.max_namespaces", most.to_string()), writing).await?;
+            pattern.max_namespaces = most;
         }
         if !floors.is_empty() {
             pattern = self.resume_each(by, pattern, &floors).await?;

@@ -88,7 +88,8 @@ impl ManagePools {
         PoolChange { first, size, epoch_ms }: PoolChange,
     ) -> Result<Pool, PoolError> {
         let pool = self.get(by, name).await?;
-        let resized = |old: WorkerRange| WorkerRange::new(first.unwrap_or(old.first()), size.unwrap_or(old.size()));
+        let resized =
+            move |old: WorkerRange| WorkerRange::new(first.unwrap_or(old.first()), size.unwrap_or(old.size()));
         let range = resized(pool.status.workers)?;
         // Move the epoch first, because only this step can be refused: the allocators accept every valid range.
         if let Some(unix_ms) = epoch_ms {
@@ -97,10 +98,10 @@ impl ManagePools {
             self.submit(by, "pool.epoch", format!("`{name}`: {unix_ms}"), command).await?;
         }
         if first.or(size).is_some() {
-            let setting = |workers| Setting::Pool { name: name.clone(), workers };
-            let resizing = self.writer.change(&*self.allocator, setting(pool.status.workers), |current| {
+            let old = Setting::Pool { name: name.clone(), workers: pool.status.workers };
+            let resizing = self.writer.change(&*self.allocator, old, move |current| {
                 let Setting::Pool { workers, .. } = *current else { unreachable!("{current:?} is no pool") };
-                Ok::<_, PoolError>(setting(resized(workers)?))
+                Ok::<_, PoolError>(Setting::Pool { name: current.name().clone(), workers: resized(workers)? })
             });
             self.audit.record_for_allocators(by, "pool.workers", format!("`{name}`: {range}"), resizing).await?;
         }

@@ -78,3 +78,19 @@ async fn concurrent_changes_of_different_fields_are_all_kept() {
         }
     }
 }
+
+#[tokio::test]
+async fn many_concurrent_changes_of_one_namespace_share_their_commits() {
+    let cluster = Cluster::start_three().await;
+    let node = node_of(&cluster).await;
+    let client = node.client();
+    let entries = async || cluster.status().await.unwrap()["last_log_index"].as_u64().unwrap();
+    let before = entries().await;
+    let patch = async |value: u64| {
+        let field = if value == 150 { "max_block" } else { "quota" };
+        assert_eq!(client.patch("/api/v1/namespaces/orders", &json!({ field: value })).await.json()[field], value);
+    };
+    join_all((100..200).map(patch)).await;
+    assert!(entries().await - before < 100);
+    assert_eq!(client.get("/api/v1/namespaces/orders").await.json()["max_block"], 150);
+}

@@ -56,19 +56,23 @@ fn parse(text: &str, prefix: &str) -> anyhow::Result<HighestIds> {
         // Tenants such as `a@b` and `a.b` share a namespace, and the results of several tables may have been joined.
         highest.entry(name).and_modify(|known| *known = id.max(*known)).or_insert(id);
     }
+    altered.sort_unstable();
+    altered.dedup();
     Ok(HighestIds { by_namespace: highest, altered })
 }
 
 /// Whether a name has the traces of a spreadsheet or of a wrong encoding. The real tenant would be overlooked.
 fn looks_altered(tenant: &str) -> bool {
     let is_number = tenant.replace(',', ".").parse::<f64>().is_ok();
-    let is_reformatted = is_number && (tenant.to_ascii_lowercase().contains("e+") || tenant.ends_with(".0"));
+    let has_exponent = tenant.contains(['e', 'E']) && tenant.contains(['+', '.', ',']);
+    let is_reformatted = is_number && (has_exponent || tenant.trim_end_matches('0').ends_with(['.', ',']));
+    let is_date = jiff::fmt::strtime::parse("%d-%b", tenant).is_ok();
     let is_formula_error =
         tenant == "#N/A" || tenant.starts_with("###") || (tenant.starts_with('#') && tenant.ends_with('!'));
     // UTF-8 that was read as Windows-1252, such as `MÃ¼ller`.
     let (bytes, _, is_lossy) = encoding_rs::WINDOWS_1252.encode(tenant);
     let is_encoded_twice = !tenant.is_ascii() && !is_lossy && str::from_utf8(&bytes).is_ok();
-    is_reformatted || is_formula_error || is_encoded_twice || tenant.contains('?')
+    is_reformatted || is_date || is_formula_error || is_encoded_twice || tenant.contains('?')
 }
 
 /// The tenant and the ID of each line.
@@ -183,10 +187,22 @@ mod tests {
     #[test]
     fn names_that_an_export_has_altered_are_noticed() {
         let altered = |name: &str| parse(&format!("{name};7"), "t.").unwrap().altered;
-        for name in ["1.23457E+17", "1,23457E+17", "t.1e+17", "128.0", "??", "M?ller", "MÃ¼ller", "#N/A", "#REF!"] {
+        let reformatted = ["1.23457E+17", "1,23457E+17", "t.1e+17", "1.2345678E7", "128.0", "128.00", "01-Mar"];
+        for name in reformatted.into_iter().chain(["??", "M?ller", "MÃ¼ller", "#N/A", "#REF!"]) {
             assert_eq!(altered(name), [name]);
         }
-        for name in ["123456789012345678", "12e45", "v1.0", "10.0.0.0", "joe+1@b.com", "Müller", "東京", "#1"] {
+        for name in [
+            "123456789012345678",
+            "12e45",
+            "100",
+            "1-market",
+            "v1.0",
+            "10.0.0.0",
+            "joe+1@b.com",
+            "Müller",
+            "東京",
+            "#1",
+        ] {
             assert!(altered(name).is_empty(), "{name}");
         }
     }
