@@ -286,12 +286,13 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
     let traces = runtime.traces.clone();
     let node = start_serve(&loaded.config, args, runtime).await?;
     print_banner(format!(
-        "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {}/docs\n  Metrics   http://{}/metrics\n",
+        "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {url}/docs\n  Console   {url}/ui/ids\n\
+         \x20 Metrics   http://{}/metrics\n",
         env!("CARGO_PKG_VERSION"),
         if loaded.config.ids.only { "IDs" } else { "links and IDs" },
         WebUrl::of_listener(node.address),
-        node.public_url,
-        node.admin_address
+        node.admin_address,
+        url = node.public_url,
     ))?;
     let failed = signal_or_failure(&mut signals, node.failed()).await;
     Ok(wait_until_stopped(failed, stop_with_traces(node.stop(), &traces), &mut signals).await)
@@ -398,7 +399,8 @@ fn banner(node: &DevNode, anonymous_create: bool) -> String {
         None => (" (insert your admin key)", " -H 'Authorization: Bearer <your admin key>'".to_owned()),
     };
     format!(
-        "Stint {} is ready.\n\n  Shorten   {url}\n  API docs  {url}/docs\n  Metrics   http://{admin}/metrics\n\n  {key_line}\n\n\
+        "Stint {} is ready.\n\n  Shorten   {url}\n  IDs       {url}/ui/ids\n  API docs  {url}/docs\n\
+         \x20 Metrics   http://{admin}/metrics\n\n  {key_line}\n\n\
          \x20 Try it{hint}:\n    curl -s {}{header} \
          -H 'Content-Type: application/json' -d '{{\"url\":\"https://example.com/\"}}'\n",
         env!("CARGO_PKG_VERSION"),

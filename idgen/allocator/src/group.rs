@@ -35,7 +35,9 @@ use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools};
+use stint_idgen::allocator::{
+    Command, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools,
+};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -53,7 +55,7 @@ use super::elections::Elections;
 use super::log_store::StoreError;
 use super::network::{Peers, RaftNetwork};
 pub use super::options::GroupOptions;
-use super::rpc::{CHANGE_TIMEOUT, Replacement, Standing, path};
+use super::rpc::{CHANGE_TIMEOUT, MAX_LISTED_GRANTS, Replacement, Standing, path};
 use super::state_machine::{Raft, StateMachine};
 use super::types::{LogId, Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
@@ -401,6 +403,16 @@ impl Allocator for Group {
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {
         Ok(self.state.read(|replica| replica.state.find_origin(namespace, id)))
+    }
+
+    async fn latest_grants(
+        &self,
+        namespace: &NamespaceName,
+        count: usize,
+        only_live: bool,
+    ) -> Result<Option<Vec<GrantRecord>>, CoordinationError> {
+        let count = count.min(MAX_LISTED_GRANTS);
+        Ok(Some(self.state.read(|replica| replica.state.latest_grants(namespace, count, only_live))))
     }
 
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {

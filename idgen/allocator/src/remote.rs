@@ -22,7 +22,9 @@ use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools};
+use stint_idgen::allocator::{
+    Command, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools,
+};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
@@ -33,8 +35,8 @@ use super::audit;
 use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
 use super::rpc::{
-    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, Hello, LEADER, OriginRequest, RefusalKind, Replacement,
-    StatusExtras, TIMELINE, VOTERS, path,
+    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, GrantsRequest, Hello, LEADER, OriginRequest, RefusalKind,
+    Replacement, StatusExtras, TIMELINE, VOTERS, path,
 };
 use super::trail::Progress;
 use super::transport::{Connections, Dial, RoundTrip};
@@ -327,6 +329,16 @@ impl Allocator for RemoteAllocator {
         decode_record(&answer).map_err(unreadable)
     }
 
+    async fn latest_grants(
+        &self,
+        namespace: &NamespaceName,
+        count: usize,
+        only_live: bool,
+    ) -> Result<Option<Vec<GrantRecord>>, CoordinationError> {
+        self.ask_if_known(path::GRANTS, encoded(&GrantsRequest { namespace: namespace.clone(), count, only_live }))
+            .await
+    }
+
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {
         // Finds a member that has the first records. All later ones must come from the same member, because members
         // keep different records.
@@ -384,6 +396,10 @@ impl Availability for RemoteAllocator {
 
     fn is_rejected(&self) -> bool {
         self.is_rejected.load(Ordering::Relaxed)
+    }
+
+    fn addresses(&self) -> Vec<String> {
+        self.roster.lock().by_preference().iter().map(|channel| channel.address().to_owned()).collect()
     }
 
     fn admission(&self) -> Result<(), String> {

@@ -39,6 +39,7 @@ pub(crate) mod path {
     pub(crate) const POOLS: &str = "/allocator/pools";
     pub(crate) const LEASES: &str = "/allocator/leases";
     pub(crate) const ORIGIN: &str = "/allocator/origin";
+    pub(crate) const GRANTS: &str = "/allocator/grants";
     pub(crate) const AUDIT: &str = "/allocator/audit";
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";
     pub(crate) const PATTERN: &str = "/allocator/pattern";
@@ -146,6 +147,17 @@ pub(crate) struct JoinRequest {
 pub(crate) struct OriginRequest {
     pub(crate) namespace: NamespaceName,
     pub(crate) id: u64,
+}
+
+/// The most grants in the answer to a [`GrantsRequest`]. Commands wait while the records are read.
+pub(crate) const MAX_LISTED_GRANTS: usize = 1_000;
+
+/// Asks for the latest grants of a namespace.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct GrantsRequest {
+    pub(crate) namespace: NamespaceName,
+    pub(crate) count: usize,
+    pub(crate) only_live: bool,
 }
 
 /// Asks to write the `new` value of a setting, if it still has the `old` one.

@@ -10,13 +10,13 @@ use futures_util::future::join_all;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, Export, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, Shape, State,
-    WorkerPools,
+    AuditRecord, Command, Export, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting,
+    Shape, State, WorkerPools,
 };
 use stint_idgen::scramble::ScrambleKey;
 
 use self::status::left;
-pub use self::status::{Activity, ClusterStatus, MemberStatus, NamespaceStatus};
+pub use self::status::{Activity, ClusterStatus, MemberStatus, NamespaceStatus, WindowStatus};
 
 /// Audit records in the order in which they are committed. An error ends the stream.
 pub type AuditStream = BoxStream<'static, Result<AuditRecord, CoordinationError>>;
@@ -142,6 +142,20 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// [`CoordinationError`] if no member responds.
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError>;
 
+    /// The latest grants of a namespace, or its latest live ones: `count` of them, but at most 1,000. The latest comes
+    /// first. `None` if the member that responds is too old to list them.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn latest_grants(
+        &self,
+        _namespace: &NamespaceName,
+        _count: usize,
+        _only_live: bool,
+    ) -> Result<Option<Vec<GrantRecord>>, CoordinationError> {
+        Ok(None)
+    }
+
     /// The available audit records after log index `after`, oldest first. With `follow`, the stream continues with new
     /// records and never ends.
     ///
@@ -217,6 +231,11 @@ pub trait Availability: Send + Sync + std::fmt::Debug + 'static {
     /// certificate is wrong.
     fn is_rejected(&self) -> bool {
         false
+    }
+
+    /// The addresses at which this node looks for allocators: the configured ones, and the voters that it has learned.
+    fn addresses(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Whether this newly started node may replace a working node in a rollout. Once `Ok`, it stays `Ok`.
@@ -341,6 +360,15 @@ pub struct Condition {
     /// The prefixes of the patterns, such as `tickets.*`, that create compact namespaces, which never skip IDs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub compact_patterns: BTreeSet<NamespaceName>,
+    /// The members that haven't answered this member for some seconds. Unlike their lag, this is known without a leader.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unreachable: BTreeSet<u64>,
+    /// Whether there is a leader that this member can call, and whose commits aren't known to be stuck.
+    #[serde(default)]
+    pub has_working_leader: Option<bool>,
+    /// The most ordered IDs that this member commits in advance while it leads. 0 turns windows off.
+    #[serde(default)]
+    pub ordered_window: Option<u64>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
     #[serde(skip)]
     pub commit_error: Option<String>,
@@ -357,6 +385,7 @@ impl Condition {
             paused: self.paused.contains(&status.name),
             shape: self.shapes.get(&status.name).cloned(),
             key: None,
+            window: None,
             compact: self.compact.contains(&status.name),
             pattern: self.pattern_of(&status.name).map(|pattern| pattern.prefix.clone()),
             status,
@@ -389,6 +418,9 @@ pub struct NamespaceReport {
     /// Whether the namespace never skips IDs. A restore pauses it instead.
     #[serde(default)]
     pub compact: bool,
+    /// The leader's window of an ordered namespace. Only [`Allocator::namespace`] returns it, if the leader responds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window: Option<WindowStatus>,
 }
 
 impl NamespaceReport {
@@ -399,6 +431,7 @@ impl NamespaceReport {
             paused: state.is_paused(name),
             shape: state.shape(name).cloned(),
             key: state.scramble_key(name),
+            window: None,
             compact: state.is_compact(name),
             pattern: state.pattern_of(name).map(|pattern| pattern.prefix),
         })

@@ -7,7 +7,7 @@
 //   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
 //   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, until one is cleared
-//   <div data-refresh="10">                    is loaded again every 10 seconds
+//   <div data-refresh id="name">               is loaded again every second
 //   <p data-stale hidden>                      is shown there while the server doesn't answer
 //   <strong data-live="address">               always shows the latest number of clicks from this stream
 //   <div data-time-zone="UTC">                 is loaded again with the browser's time zone, if that is another one
@@ -117,22 +117,38 @@ document.addEventListener("change", ({ target }) => {
   if (all && !target.checked) all.checked = false;
 });
 
-const refresh = async () => {
-  if (document.hidden) return;
-  const page = await load(location.href, { signal: AbortSignal.timeout(8000) }).catch(() => null);
-  const fresh = page?.querySelector("[data-refresh]");
-  if (!fresh) {
-    document.querySelector("[data-stale]")?.removeAttribute("hidden");
-    return;
+// Changes only what differs, so that the focus, selected text and open <details> stay.
+const update = (shown, fresh) => {
+  if (shown.nodeName !== fresh.nodeName) return shown.replaceWith(fresh);
+  if (shown.nodeValue !== fresh.nodeValue) shown.nodeValue = fresh.nodeValue;
+  if (shown.nodeType !== Node.ELEMENT_NODE) return;
+  for (const name of shown.getAttributeNames()) if (name !== "open" && !fresh.hasAttribute(name)) shown.removeAttribute(name);
+  for (const { name, value } of fresh.attributes) if (shown.getAttribute(name) !== value) shown.setAttribute(name, value);
+  const [before, after] = [[...shown.childNodes], [...fresh.childNodes]];
+  for (const [index, child] of before.entries()) {
+    if (after[index]) update(child, after[index]);
+    else child.remove();
   }
+  shown.append(...after.slice(before.length));
+};
+
+const refresh = async () => {
+  // If a form replaces these parts in the meantime, it has the newer ones.
+  const parts = document.querySelectorAll("[data-refresh]");
+  // The query would repeat the lookup of an ID.
+  const page = await load(location.pathname, { signal: AbortSignal.timeout(8000) }).catch(() => null);
+  if (!page?.querySelector("[data-refresh]")) return document.querySelector("[data-stale]")?.removeAttribute("hidden");
   // The page title shows the current status.
   if (document.title !== page.title) status.textContent = document.title = page.title;
   const focused = document.activeElement?.id;
-  document.querySelector("[data-refresh]").replaceWith(fresh);
+  for (const part of parts) update(part, page.getElementById(part.id) ?? part);
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
 };
-const seconds = document.querySelector("[data-refresh]")?.dataset.refresh;
-if (seconds) setInterval(refresh, seconds * 1000);
+const keepFresh = async () => {
+  if (!document.hidden) await refresh();
+  setTimeout(keepFresh, 1000);
+};
+if (document.querySelector("[data-refresh]")) setTimeout(keepFresh, 1000);
 
 const loadStatistics = async () => {
   const address = new URL(location.href);

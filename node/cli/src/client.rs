@@ -35,6 +35,7 @@ pub use doctor::{ask_for_diagnosis, print_diagnosis};
 use error::ClientError;
 pub use healthcheck::run_healthcheck;
 use http::ApiClient;
+pub use ids::SingleIds;
 use stint_config::{Secret, WebUrl};
 use stint_model::ports::coordination::Allocator;
 

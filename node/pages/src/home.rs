@@ -42,6 +42,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
 struct Home {
     layout: Layout,
     can_create: bool,
+    advertises_ids: bool,
     editor: Editor,
     /// A nonce for the form, so that submitting it twice creates only one link.
     once: String,
@@ -187,6 +188,7 @@ impl Home {
         Self {
             layout: Layout::new(api, session, if session.is_some() { Section::Links } else { Section::Home }),
             can_create: session.map_or(api.settings.anonymous_create, may_create),
+            advertises_ids: api.settings.advertises_ids && session.is_none(),
             editor: Editor { domains, ..Editor::new(api, form, zone) },
             once: hex::encode(random_128(&*api.entropy)),
             made: None,

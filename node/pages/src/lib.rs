@@ -32,15 +32,18 @@ mod teams;
 
 use std::sync::Arc;
 
+use axum::extract::State;
+use axum::response::Redirect;
+use axum::routing::get;
 use axum::{Router, middleware};
-use stint_api::http::state::Api;
+use stint_api::http::state::{Api, IdApi};
 use stint_model::domain::access::{Caller, OwnerId, Scope};
 use stint_model::domain::permit::Whose;
 
-/// The routes of all pages, except the ones that every node has.
+/// The pages of a node with links.
 pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
     home::routes()
-        .merge(login::routes())
+        .merge(login::routes(&api.common, Some(api)))
         .merge(invitation::routes())
         .merge(account::routes())
         .merge(people::routes())
@@ -51,15 +54,24 @@ pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
         .merge(link::routes())
         .merge(bin::routes())
         .merge(import::routes())
-        .merge(ids::routes())
-        .merge(pools::routes())
-        .merge(cluster::routes())
+        .merge(console().with_state(Arc::clone(&api.common)))
         .merge(report::routes())
         .merge(abuse::routes())
         .merge(domains::routes())
         .merge(team_statistics::routes())
         .merge(sharing::routes())
         .route_layer(middleware::from_fn_with_state(Arc::clone(api), other_hosts::divert))
+}
+
+/// The pages of a node that serves only IDs.
+pub fn ids_only_routes(api: &Arc<IdApi>) -> Router<Arc<IdApi>> {
+    let front = async |api: State<Arc<IdApi>>| Redirect::to(&format!("{}/ui/ids", api.settings.base_path()));
+    console().merge(login::routes(api, None)).route("/", get(front))
+}
+
+/// "IDs" and "Cluster", which need no database.
+fn console() -> Router<Arc<IdApi>> {
+    ids::routes().merge(pools::routes()).merge(cluster::routes())
 }
 
 /// Whose links the pages list by default. In `stint dev`, admins also see anonymous links, because people create links

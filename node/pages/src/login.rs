@@ -18,8 +18,8 @@ use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::cookie;
 use stint_api::http::html::session::Session;
 use stint_api::http::limits::Sender;
-use stint_api::http::sessions::{COOKIE, Ticket};
-use stint_api::http::state::Api;
+use stint_api::http::sessions::Ticket;
+use stint_api::http::state::{Api, IdApi};
 use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::identity::{Credential, SESSION_LIFETIME};
 use stint_model::domain::timestamp::UnixMs;
@@ -27,8 +27,21 @@ use stint_service::keys::KeyEnd;
 use stint_service::people::{PeopleError, SignedIn};
 use url::{Position, Url};
 
-pub(super) fn routes() -> Router<Arc<Api>> {
-    Router::new().route("/login", get(show).post(sign_in)).route("/logout", post(sign_out))
+pub(super) fn routes<S>(api: &Arc<IdApi>, database: Option<&Arc<Api>>) -> Router<S> {
+    let site = Arc::new(Site { api: Arc::clone(api), database: database.cloned() });
+    Router::new().route("/login", get(show).post(sign_in)).route("/logout", post(sign_out)).with_state(site)
+}
+
+struct Site {
+    api: Arc<IdApi>,
+    /// People and stored API keys. A node that serves only IDs has neither.
+    database: Option<Arc<Api>>,
+}
+
+impl AsRef<IdApi> for Site {
+    fn as_ref(&self) -> &IdApi {
+        &self.api
+    }
 }
 
 #[derive(Template)]
@@ -87,7 +100,7 @@ pub(super) struct Guesser(Option<Sender>);
 
 impl Guesser {
     /// Refuses a sender who has guessed too often.
-    pub(super) fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<Self, Problem> {
+    pub(super) fn admit(api: &IdApi, sender: Option<Extension<Sender>>) -> Result<Self, Problem> {
         let sender = sender.map(|Extension(sender)| sender);
         if let Some(Sender(client)) = sender {
             api.clients.limits.admit(client)?;
@@ -96,7 +109,7 @@ impl Guesser {
     }
 
     /// Counts a wrong guess.
-    pub(super) async fn note(self, api: &Api) -> Result<(), Problem> {
+    pub(super) async fn note(self, api: &IdApi) -> Result<(), Problem> {
         if let Some(Sender(client)) = self.0 {
             api.clients.limits.note_guess(client).await?;
         }
@@ -106,30 +119,35 @@ impl Guesser {
 
 impl Login {
     /// Chooses the form. `address` is `Some` to ask for the password form, which is shown only if passwords are in use.
-    async fn new(api: &Api, next: String, address: Option<String>) -> Self {
-        let is_sso_only = api.people.is_sso_only();
-        let form = match (!is_sso_only && api.people.may_have_passwords().await, address) {
+    async fn new(Site { api, database }: &Site, next: String, address: Option<String>) -> Self {
+        let is_sso_only = database.as_ref().is_some_and(|database| database.people.is_sso_only());
+        let has_passwords = match database {
+            Some(database) => !is_sso_only && database.people.may_have_passwords().await,
+            None => false,
+        };
+        let form = match (has_passwords, address) {
             (true, Some(address)) => Form::Password(address),
             (true, None) => Form::Key,
             (false, Some(_)) if is_sso_only => Form::None,
             (false, _) => Form::OnlyKey,
         };
-        let (layout, sso_label) = (Layout::new(api, None, Section::None), api.settings.sso_label.clone());
+        let layout = Layout::new(api, None, Section::None);
+        let sso_label = api.settings.sso_label.clone().filter(|_| api.has_links());
         Self { layout, next, sso_label, form, is_unsaved: false, is_wrong: false, ended: None }
     }
 }
 
-async fn show(State(api): State<Arc<Api>>, headers: HeaderMap, Query(wanted): Query<Wanted>) -> Response {
-    let ended = match api.sessions.as_ref().and_then(|sessions| sessions.find(&headers, now(&api))) {
-        Some(Ticket { credential: Credential::Key { hash, .. }, .. }) => why_ended(&api, hash).await,
+async fn show(State(site): State<Arc<Site>>, headers: HeaderMap, Query(wanted): Query<Wanted>) -> Response {
+    let ended = match site.api.sessions.find(&headers, now(&site.api)) {
+        Some(Ticket { credential: Credential::Key { hash, .. }, .. }) => why_ended(&site, hash).await,
         _ => None,
     };
-    let login = Login::new(&api, wanted.next, (wanted.with != "key").then(String::new)).await;
+    let login = Login::new(&site, wanted.next, (wanted.with != "key").then(String::new)).await;
     page(StatusCode::OK, &Login { is_unsaved: wanted.unsaved.is_some(), ended, ..login })
 }
 
-async fn why_ended(api: &Api, key: ApiKeyHash) -> Option<String> {
-    let (what, at) = match api.keys.end_of(key).await.ok()?? {
+async fn why_ended(site: &Site, key: ApiKeyHash) -> Option<String> {
+    let (what, at) = match site.database.as_ref()?.keys.end_of(key).await.ok()?? {
         KeyEnd::Revoked(at) => ("was revoked", at),
         KeyEnd::Expired(at) => ("expired", at),
     };
@@ -137,74 +155,74 @@ async fn why_ended(api: &Api, key: ApiKeyHash) -> Option<String> {
 }
 
 async fn sign_in(
-    State(api): State<Arc<Api>>,
+    State(site): State<Arc<Site>>,
     sender: Option<Extension<Sender>>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let (parts, body) = request.into_parts();
-    refuse_other_sites(&api, &parts.headers)?;
-    let guesser = Guesser::admit(&api, sender)?;
-    let fields = read_fields(&api, &parts.headers, body, SMALL_FORM).await?;
+    let (api, (parts, body)) = (&site.api, request.into_parts());
+    refuse_other_sites(api, &parts.headers)?;
+    let guesser = Guesser::admit(api, sender)?;
+    let fields = read_fields(api, &parts.headers, body, SMALL_FORM).await?;
     let Entered { key, mut address, password, next } = parse_fields(&fields)?;
-    let (address, mut ended) = (address.pop(), None);
-    if let Some(address) = &address {
-        match api.people.sign_in(account::party(), address, &password).await {
+    let (address, mut ended) = (address.pop().filter(|_| api.has_links()), None);
+    if let (Some(address), Some(database)) = (&address, &site.database) {
+        match database.people.sign_in(account::party(), address, &password).await {
             Err(PeopleError::WrongPassword) => api.failed_sign_ins.wrong_password.increment(1),
-            signed_in => return Ok(begin_session(&api, signed_in?, &next)),
+            signed_in => return Ok(begin_session(api, signed_in?, &next)),
         }
     } else {
         let key = ApiKeyHash::of(key.trim());
         if let Some(identity) = api.callers.identify(key).await? {
-            let end = now(&api).plus(SESSION_LIFETIME);
-            return Ok(set_session(&api, &Credential::key(key), identity.name.as_str(), end, &local(&next)));
+            let end = now(api).plus(SESSION_LIFETIME);
+            return Ok(set_session(api, &Credential::key(key), identity.name.as_str(), end, &local(&next)));
         }
         api.failed_sign_ins.wrong_key.increment(1);
-        ended = why_ended(&api, key).await;
+        ended = why_ended(&site, key).await;
     }
-    guesser.note(&api).await?;
-    let login = Login::new(&api, next, None).await;
+    guesser.note(api).await?;
+    let login = Login::new(&site, next, None).await;
     let form = address.map_or(login.form, Form::Password);
     Ok(page(StatusCode::UNAUTHORIZED, &Login { form, is_wrong: true, ended, ..login }))
 }
 
 async fn sign_out(
-    State(api): State<Arc<Api>>,
+    State(site): State<Arc<Site>>,
     session: Option<Session>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let (parts, body) = request.into_parts();
-    refuse_other_sites(&api, &parts.headers)?;
+    let (api, (parts, body)) = (&site.api, request.into_parts());
+    refuse_other_sites(api, &parts.headers)?;
     if let Some(session) = session {
-        check_token(&read_fields(&api, &parts.headers, body, SMALL_FORM).await?, &session)?;
+        check_token(&read_fields(api, &parts.headers, body, SMALL_FORM).await?, &session)?;
     }
-    Ok(go(&api, "/", "", 0))
+    Ok(go(api, "/", "", 0))
 }
 
 /// Sets a person's session cookie, and redirects to `next` if that is under `/ui/`, or else to `/`.
-pub(super) fn begin_session(api: &Api, SignedIn { credential, lifetime }: SignedIn, next: &str) -> Response {
+pub(super) fn begin_session(api: &IdApi, SignedIn { credential, lifetime }: SignedIn, next: &str) -> Response {
     set_session(api, &credential, "", now(api).plus(lifetime), &local(next))
 }
 
 /// Replaces the session's credential without extending its expiry, and redirects to `next`.
-pub(super) fn continue_session(api: &Api, session: &Session, credential: &Credential, next: &str) -> Response {
+pub(super) fn continue_session(api: &IdApi, session: &Session, credential: &Credential, next: &str) -> Response {
     set_session(api, credential, session.identity.name.as_str(), session.end, &local(next))
 }
 
-fn set_session(api: &Api, credential: &Credential, name: &str, end: UnixMs, path: &str) -> Response {
-    let session = api.sessions.as_ref().map(|sessions| sessions.begin(credential, name, end));
+fn set_session(api: &IdApi, credential: &Credential, name: &str, end: UnixMs, path: &str) -> Response {
+    let session = api.sessions.begin(credential, name, end);
     // The cookie may outlast the session by a moment, but not the other way round.
     let seconds = u64::try_from(end.get() - now(api).get()).unwrap_or_default().div_ceil(1000);
-    go(api, path, &session.unwrap_or_default(), seconds)
+    go(api, path, &session, seconds)
 }
 
-fn now(api: &Api) -> UnixMs {
+fn now(api: &IdApi) -> UnixMs {
     UnixMs::from_clock(api.clock.unix_ms())
 }
 
 /// Sets the session cookie, and redirects to a path of this site.
-fn go(api: &Api, path: &str, session: &str, seconds: u64) -> Response {
+fn go(api: &IdApi, path: &str, session: &str, seconds: u64) -> Response {
     let to = Redirect::to(&format!("{}{path}", api.settings.base_path()));
-    ([(header::SET_COOKIE, cookie(api, COOKIE, session, "/", seconds))], to).into_response()
+    ([(header::SET_COOKIE, cookie(api, api.sessions.cookie, session, "/", seconds))], to).into_response()
 }
 
 /// Prevents open redirects: returns the path and query of `address` if it is under `/ui/`, or else `/`. Even a short

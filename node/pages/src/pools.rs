@@ -15,11 +15,11 @@ use stint_api::http::extract::Query;
 use stint_api::http::html::format::span;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
-use stint_api::http::state::Api;
+use stint_api::http::state::IdApi;
 use stint_idgen::allocator::{NamespaceName, PoolLease, PoolStatus};
 use stint_model::domain::permit::UseIds;
 
-pub(super) fn routes() -> Router<Arc<Api>> {
+pub(super) fn routes() -> Router<Arc<IdApi>> {
     Router::new().route("/ui/ids/pools", get(show))
 }
 
@@ -48,7 +48,7 @@ struct PoolChoice {
 }
 
 async fn show(
-    State(api): State<Arc<Api>>,
+    State(api): State<Arc<IdApi>>,
     session: Session,
     Query(choice): Query<PoolChoice>,
 ) -> Result<Response, Problem> {

@@ -7,6 +7,7 @@ mod findings;
 #[cfg(test)]
 mod tests;
 mod uses;
+mod watching;
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use stint_telemetry::failing::Failing;
 use stint_telemetry::losses::Loss;
 pub use uses::{Use, Works};
 
+use self::watching::Memory;
 use super::health::{self, Check, Health};
 
 /// How long the public report is cached.
@@ -69,6 +71,8 @@ pub struct InspectCluster {
     clock: Arc<dyn Clock>,
     /// The last public report, and when it was made.
     public: Mutex<Option<(Duration, Arc<[Check]>)>>,
+    /// What the open pages share.
+    memory: Mutex<Memory>,
 }
 
 /// The state of all servers at one moment, as one node sees them.
@@ -104,6 +108,8 @@ pub struct Overview {
     pub contact: Option<Contact>,
     /// The allocators' status, if an allocator has answered. It may omit namespaces that have no problem.
     pub allocators: Option<ClusterStatus>,
+    /// The allocators as the node last knew them, for when none answers.
+    pub last_known: Vec<Member>,
     /// The allocators' clocks and paused namespaces.
     pub condition: Condition,
     /// When the allocators were asked, in Unix milliseconds. It selects the current period of periodic namespaces.
@@ -115,6 +121,8 @@ pub struct Overview {
 /// An allocator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
+    /// The member's number. `None` if only its address is known.
+    pub number: Option<u64>,
     /// The allocator's address, `host:port`. Empty if the allocator is part of this process.
     pub name: String,
     /// False for a learner: an allocator that was just added and doesn't vote yet.
@@ -134,6 +142,10 @@ pub enum MemberState {
         /// The time since its last answer, if the current leader ever got one.
         silence: Option<Duration>,
     },
+    /// The status didn't come from a leader, and the allocator doesn't answer the member or node that made it.
+    Unreachable,
+    /// The allocator has made the status, and knows no leader.
+    Leaderless,
     /// Only the leader knows the state of other members, and the status didn't come from the leader.
     Unknown,
 }
@@ -146,10 +158,10 @@ impl InspectCluster {
         health: Health,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self { known, allocator, health, clock, public: Mutex::default() }
+        Self { known, allocator, health, clock, public: Mutex::default(), memory: Mutex::default() }
     }
 
-    /// The current state. Only the allocators are asked, for 1.5 s at most.
+    /// The current state. Only the allocators are asked, and they are tested with a commit.
     pub async fn inspect(&self, _: &Permit<Administer>) -> Overview {
         self.known().with_status_of(&*self.allocator, self.clock.unix_ms()).await
     }
@@ -225,20 +237,37 @@ impl Overview {
         up.saturating_sub(all / 2 + 1)
     }
 
+    /// Whether the status is a follower's, which it only is if the leader hasn't answered. A follower takes a second to
+    /// give up on its leader.
+    pub fn is_leader_silent(&self) -> bool {
+        self.allocators.as_ref().is_some_and(|status| status.leader.is_some_and(|leader| leader != status.node_id))
+    }
+
+    /// Whether the allocators have no leader, although most voters seem to run. That is normal for about a second.
+    pub fn awaits_election(&self) -> bool {
+        self.allocators.as_ref().is_some_and(|status| {
+            let running = status.voters.iter().filter(|voter| !self.condition.unreachable.contains(voter));
+            status.leader.is_none() && status.voters.len() > 1 && running.count() > status.voters.len() / 2
+        })
+    }
+
     /// The allocators, if one of them has answered.
     pub fn members(&self) -> Vec<Member> {
         let Some(status) = &self.allocators else { return Vec::new() };
         let is_leaders_view = status.leader == Some(status.node_id);
         let state = |member: &MemberStatus| match (status.last_log_index, member.matched_index) {
             _ if status.leader == Some(member.node_id) => MemberState::Leads,
+            _ if status.leader.is_none() && status.node_id == member.node_id => MemberState::Leaderless,
             (Some(last), Some(matched)) => MemberState::Follows { behind: last.saturating_sub(matched) },
             _ if is_leaders_view => {
                 let silence = status.activity.silence_ms.get(&member.node_id).copied();
                 MemberState::Silent { silence: silence.map(Duration::from_millis) }
             }
+            _ if self.condition.unreachable.contains(&member.node_id) => MemberState::Unreachable,
             _ => MemberState::Unknown,
         };
         let member = |member: &MemberStatus| Member {
+            number: Some(member.node_id),
             name: member.address.clone(),
             is_voter: member.is_voter,
             state: state(member),

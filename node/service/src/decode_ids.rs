@@ -1,5 +1,6 @@
 //! Decodes an ID: finds its grant, or reads the parts of a Snowflake ID.
 
+mod blocks;
 mod client_text;
 
 use std::sync::Arc;
@@ -15,6 +16,8 @@ use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
 use stint_model::ports::id_source::{IdError, IdRun, SNOWFLAKE};
 
+pub use self::blocks::{Block, hides_counters};
+
 /// Why an ID can't be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
@@ -27,6 +30,9 @@ pub enum DecodeError {
     /// Only admins can decode scrambled IDs, because the counters reveal how many IDs there are, and in which order.
     #[error("decoding scrambled IDs needs the scope `admin`")]
     Scrambled,
+    /// The blocks of `links` and of scrambled namespaces reveal as much as decoding their IDs.
+    #[error("the blocks of `{0}` are counters, and listing them needs the scope `admin`")]
+    HiddenBlocks(NamespaceName),
     /// Counters were requested, but only scrambled namespaces hide them.
     #[error("the namespace `{0}` isn't scrambled")]
     NotScrambled(NamespaceName),

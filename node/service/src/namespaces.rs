@@ -15,7 +15,7 @@ use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, CoordinationError, Listed, NamespaceReport, NamespaceStatus};
 use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
-pub use supply::Supply;
+pub use supply::{Order, Supply};
 
 use super::audit::AuditLog;
 use super::settings::SettingWriter;

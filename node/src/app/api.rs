@@ -39,11 +39,12 @@ use stint_service::warm_up::WarmUp;
 use stint_service::workers::LeaseWorkers;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::losses::Loss;
-use stint_telemetry::metrics::{HttpMetrics, KeyMetrics, LinkMetrics, Registry};
+use stint_telemetry::metrics::{HttpMetrics, KeyMetrics, LinkMetrics, Registry, SignInMetrics};
 use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
 use super::brand::brand;
+use super::frontend::Ports;
 use super::known_servers::NodeComponents;
 use super::own_worker::OwnWorker;
 
@@ -55,7 +56,6 @@ pub(super) struct DatabaseParts {
     pub(super) keys: Arc<ManageKeys>,
     pub(super) people: Arc<KnownPeople>,
     pub(super) codec: Arc<KeyCodec>,
-    pub(super) sessions: Sessions,
     pub(super) audit: AuditLog,
 }
 
@@ -94,13 +94,16 @@ fn start_failure_log(registry: &Registry, background: &Tasks) -> Arc<Failures> {
 }
 
 /// Builds the API that every node has.
-pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtime: &Runtime) -> IdApi {
+pub(super) fn id_api(
+    parts: IdParts<'_>,
+    database: Option<DatabaseParts>,
+    sessions: Sessions,
+    runtime: &Runtime,
+) -> IdApi {
     let people = database.as_ref().map(|database| Arc::clone(&database.people));
-    let (keys, codec, sessions, audit) = match database {
-        Some(DatabaseParts { keys, codec, sessions, audit, .. }) => (Some(keys), Some(codec), Some(sessions), audit),
-        None => {
-            (None, None, None, AuditLog { store: None, clock: Arc::clone(&runtime.clock), dropped: Counter::noop() })
-        }
+    let (keys, codec, audit) = match database {
+        Some(DatabaseParts { keys, codec, audit, .. }) => (Some(keys), Some(codec), audit),
+        None => (None, None, AuditLog { store: None, clock: Arc::clone(&runtime.clock), dropped: Counter::noop() }),
     };
     let IdParts { allocator, registry, background, .. } = parts;
     let namespaces: Arc<dyn NamespaceSource> = parts.namespaces;
@@ -122,12 +125,7 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
     }
     let known = Arc::new(NodeComponents { snowflakes: parts.snowflakes.clone(), ..parts.known });
     IdApi {
-        cluster: Arc::new(InspectCluster::new(
-            known,
-            Arc::clone(&allocator),
-            health.clone(),
-            Arc::clone(&runtime.clock),
-        )),
+        cluster: Arc::new(InspectCluster::new(known, Arc::clone(&allocator), health.clone(), runtime.clock.clone())),
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
         pools: ManagePools::new(Arc::clone(&allocator), audit.clone()),
@@ -142,6 +140,8 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
         callers: IdentifyCallers::new(parts.keys, keys, people),
         known_domains: None,
         sessions,
+        failed_sign_ins: SignInMetrics::new(registry),
+        manual: runtime.manual,
         audit,
         allocators: OperateAllocators::new(allocator),
         health,
@@ -195,9 +195,14 @@ fn min_links_block(config: &Config) -> u64 {
 }
 
 /// The settings of the public port of a node with this role.
-pub(super) fn http_settings(config: &Config, role: Role, public_url: &str) -> anyhow::Result<HttpSettings> {
+pub(super) fn http_settings(config: &Config, role: Role, ports: &Ports) -> anyhow::Result<HttpSettings> {
+    let is_local = config.http.public_url_at(ports.address).is_loopback();
     Ok(HttpSettings {
-        public_url: public_url.to_owned(),
+        public_url: ports.public_url.clone(),
+        is_local,
+        // With another public URL, `stint dev` is somebody's shortener, whose visitors have no use for IDs.
+        advertises_ids: role == Role::Dev && is_local,
+        resp: ports.resp(),
         brand: brand(&config.pages)?,
         redirect_status: StatusCode::from_u16(config.http.redirect_status.get()).expect("it was checked: 301 to 308"),
         confirm_limited: config.http.confirm_limited,

@@ -70,7 +70,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     let ports = Ports::bind(config)?;
     let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
     let link_settings = LinkSettings::read(config, address)?;
-    let settings = http_settings(config, Role::Dev, &public_url)?;
+    let settings = http_settings(config, Role::Dev, &ports)?;
     let keys = configured_keys(config)?;
     let dir = DataDir::open(&config.cluster.data_dir)?;
     // Reads the code key before anything is written, so that a missing one is reported in time.

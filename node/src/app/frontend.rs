@@ -9,7 +9,7 @@ use anyhow::Context;
 use stint_api::admin::{self, Admin};
 use stint_api::http::Routes;
 use stint_api::http::server::{LostConnections, Server, ServerLimits, bind, listen};
-use stint_api::http::state::IdApi;
+use stint_api::http::state::{IdApi, RespPort};
 use stint_api::resp::{Commands, RespServer, TransactionMemory};
 use stint_config::{Config, RespConfig};
 use stint_model::ports::spawn::Spawn;
@@ -79,6 +79,10 @@ impl Ports {
         let resp_listener = config.resp.listen.map(|address| bind(address.get())).transpose().context(RESP_PORT)?;
         let (resp_tls, frontend) = (resp_tls(&config.resp)?, Frontend::new(config));
         Ok(Self { address, admin_address, public_url, listener, admin_listener, resp_listener, resp_tls, frontend })
+    }
+
+    pub(super) fn resp(&self) -> Option<RespPort> {
+        Some(RespPort { address: self.resp_listener.as_ref()?.local_addr().ok()?, has_tls: self.resp_tls.is_some() })
     }
 
     /// Cancelled when the servers stop.

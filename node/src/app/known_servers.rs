@@ -9,7 +9,7 @@ use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::domain::database::Database;
 use stint_model::ports::coordination::Availability;
 use stint_redis::server::RedisServer;
-use stint_service::cluster::{Contact, KnownServers, Overview, ReservedIds};
+use stint_service::cluster::{Contact, KnownServers, Member, MemberState, Overview, ReservedIds};
 use stint_telemetry::log;
 use stint_telemetry::metrics::{ClickMetrics, Registry};
 
@@ -72,7 +72,11 @@ impl KnownServers for NodeComponents {
                 && headroom.empty_since.is_some_and(|since| since.elapsed() > USED_UP_AFTER),
         });
         let countries = self.countries.as_ref().and_then(|countries| countries.warning());
+        let mut addresses = self.allocators.as_ref().map(|group| group.addresses()).unwrap_or_default();
+        addresses.sort_unstable();
+        let member = |name| Member { number: None, name, is_voter: true, state: MemberState::Unreachable };
         Overview {
+            last_known: addresses.into_iter().map(member).collect(),
             node: Some(self.node.clone()),
             is_embedded: self.is_embedded,
             warnings: self

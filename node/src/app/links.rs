@@ -40,7 +40,7 @@ use stint_storage::Stores;
 use stint_tasks::cleanup::keep_clean;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::losses::Loss;
-use stint_telemetry::metrics::{ClickMetrics, Registry, SignInMetrics};
+use stint_telemetry::metrics::{ClickMetrics, Registry};
 
 use super::Runtime;
 use super::api::{DatabaseParts, IdParts, id_api};
@@ -119,16 +119,11 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     let sessions = Sessions::new(code_key, entropy());
     let sso_policy = settings.sso.as_ref().map(super::sso::SsoSettings::policy).unwrap_or_default();
     let people = Arc::new(KnownPeople::new(stores.people.clone(), sso_policy, clock()));
-    let shared = DatabaseParts {
-        keys: keys.clone(),
-        people: people.clone(),
-        codec: codec.clone(),
-        sessions,
-        audit: audit.clone(),
-    };
+    let shared =
+        DatabaseParts { keys: keys.clone(), people: people.clone(), codec: codec.clone(), audit: audit.clone() };
     let targets = Arc::clone(&settings.targets);
     let known_domains = Arc::clone(&targets.own_host.domains);
-    let common = IdApi { known_domains: Some(known_domains.clone()), ..id_api(parts, Some(shared), runtime) };
+    let common = IdApi { known_domains: Some(known_domains.clone()), ..id_api(parts, Some(shared), sessions, runtime) };
     settings.watch_files(
         background,
         &common.link_metrics.broken_lists,
@@ -232,8 +227,6 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         codec,
         sso: settings.sso.map(|sso| sso.build(code_key, runtime)),
         cursors: Cursors::new(code_key, entropy()),
-        failed_sign_ins: SignInMetrics::new(registry),
-        manual: runtime.manual,
     }
 }
 

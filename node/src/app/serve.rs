@@ -16,9 +16,10 @@ use std::sync::Arc;
 
 use stint_api::http;
 use stint_api::http::Routes;
+use stint_api::http::sessions::Sessions;
 use stint_api::http::state::IdApi;
 use stint_cli::args::ServeArgs;
-use stint_config::{Config, IdSourceKind, Role};
+use stint_config::{Config, IdSourceKind, Role, Secret};
 use stint_id_sources::raft::RaftIds;
 use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::ports::coordination::{Allocator, Availability};
@@ -114,7 +115,7 @@ pub(super) fn start_ids_only(
     registry: Registry,
     runtime: &Runtime,
 ) -> anyhow::Result<ServeNode> {
-    let settings = http_settings(config, Role::Serve, &ports.public_url)?;
+    let settings = http_settings(config, Role::Serve, &ports)?;
     let keys = configured_keys(config)?;
     let (label, background) = (label(&ports), Tasks::default());
     let namespaces = start_namespaces(config, &label, &allocator, &registry, &background, runtime);
@@ -137,8 +138,11 @@ pub(super) fn start_ids_only(
         background: &background,
         stopping: ports.stopping(),
     };
-    let api = Arc::new(id_api(id_parts, None, runtime));
-    ServeNode::open(ports, http::ids_only_router(Arc::clone(&api)), &api, background, registry, runtime)
+    let [secret, previous] = [&config.cluster.secret, &config.cluster.previous_secret].map(Option::as_ref);
+    let sessions = Sessions::without_links(secret.map(Secret::expose), previous.map(Secret::expose), &runtime.entropy);
+    let api = Arc::new(id_api(id_parts, None, sessions, runtime));
+    let routes = http::ids_only_router(Arc::clone(&api), stint_pages::ids_only_routes(&api));
+    ServeNode::open(ports, routes, &api, background, registry, runtime)
 }
 
 /// The node's name in the allocators' records: `hostname:port`. The listen address is no use, because in containers it

@@ -37,7 +37,10 @@ pub(super) async fn run(loaded: &Loaded, args: &AllocatorArgs, manual: Manual) -
 }
 
 fn banner(node: &AllocatorNode, config: &Config) -> String {
-    let api = node.api_address().map(|address| format!("  API       {}/api/v1/ids\n", WebUrl::of_listener(address)));
+    let api = node.api_address().map(|address| {
+        let (own, public) = (WebUrl::of_listener(address), config.http.public_url_at(address));
+        format!("  API       {own}/api/v1/ids\n  Console   {public}/ui/ids\n")
+    });
     // Port 0 isn't shown: the system chooses the real port, and the log names it.
     let resp = config.resp.listen.filter(|listen| api.is_some() && listen.get().port() != 0);
     format!(

@@ -1,19 +1,24 @@
-//! `stint demo`: an ID cluster of three processes on this machine. It says what to type, and what happens to the group.
+//! `stint demo`: an ID cluster of three processes on this machine. It draws and checks IDs, says what to type, and
+//! reports what happens to the group.
 
 mod members;
+mod terminal;
+mod traffic;
 
-use std::process::ExitCode;
+use std::process::{ExitCode, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use stint_cli::args::{Command, HealthcheckArgs, Invocation};
-use stint_cli::client::{Connection, Console, run_healthcheck, run_namespaces};
+use stint_cli::client::{Connection, Console, SingleIds, run_healthcheck, run_namespaces};
 use stint_config::{Disk, Inputs, Role, Secret, WebUrl, load};
 use stint_model::ports::coordination::Allocator;
 use tokio::time::{sleep, timeout};
 
 use self::members::{Member, Members, SIZE};
-use super::{print_output, take_signals};
+use self::terminal::{Terminal, is_interactive, was_enter_pressed};
+use self::traffic::{NORMAL, ORDERED, Traffic};
+use super::take_signals;
 use crate::app::allocators_client;
 
 const NAMESPACE: &str = "orders";
@@ -22,20 +27,20 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) async fn run() -> anyhow::Result<ExitCode> {
     let mut signals = take_signals()?;
-    let mut members = Members::start()?;
+    let (mut members, mut terminal, traffic) = (Members::start()?, Terminal::default(), Traffic::default());
     tokio::select! {
         // Signals are checked first: a service manager signals the members too, and their exit is then no failure.
         biased;
         () = signals.next() => {}
-        shown = Box::pin(show(&mut members)) => shown?,
+        shown = Box::pin(show(&mut members, &mut terminal, &traffic)) => shown?,
     }
     drop(members);
-    print_output("\nAll members have stopped, and their data is deleted.\n")
+    terminal.print(&format!("\n{}\nAll members have stopped, and their data is deleted.\n", traffic.summary()))?;
+    Ok(ExitCode::SUCCESS)
 }
 
-/// Prints instructions, and then each change of the leader and each exit of a member, until no member is left.
-async fn show(members: &mut Members) -> anyhow::Result<()> {
-    print_output(&format!("Starting {SIZE} members, each with `stint allocator --serve-ids` …\n"))?;
+async fn show(members: &mut Members, terminal: &mut Terminal, traffic: &Traffic) -> anyhow::Result<()> {
+    terminal.print(&format!("Starting {SIZE} members, each with `stint allocator --serve-ids` …\n"))?;
     let inputs = Inputs { role: Role::Serve, file: None, flags: &[], files: &Disk };
     let loaded = load(inputs, members.environment.clone()).map_err(|problems| anyhow!("{problems}"))?;
     let group = allocators_client(&loaded.config.cluster)?;
@@ -44,34 +49,69 @@ async fn show(members: &mut Members) -> anyhow::Result<()> {
         bail!("the members weren't ready within a minute; their logs end with:\n{}", logs.join("\n"));
     };
     prepared?;
-    print_output(&overview(members))?;
+    terminal.print(&overview(members))?;
+    let clients = members.running.iter().map(|member| SingleIds::new(&connection(member, &members.key)));
+    let clients = clients.collect::<Result<Vec<_>, _>>()?;
+    tokio::select! {
+        narrated = narrate(&*group, members, terminal, traffic) => narrated,
+        never = traffic.draw(&clients) => match never {},
+    }
+}
+
+/// Prints each change of the leader and each exit of a member, until no member is left or can be restarted.
+async fn narrate(
+    group: &dyn Allocator,
+    members: &mut Members,
+    terminal: &mut Terminal,
+    traffic: &Traffic,
+) -> anyhow::Result<()> {
     let mut leader = None;
-    while !members.running.is_empty() {
+    while !members.running.is_empty() || is_interactive() {
         let has_majority = members.running.len() > SIZE / 2;
         if has_majority
-            && let Some(now) = leader_of(&*group, members).await
+            && let Some(now) = leader_of(group, members).await
             && leader.replace(now.number) != Some(now.number)
         {
-            print_output(&instructions(now, members))?;
+            terminal.print(&instructions(now, members))?;
         }
+        terminal.show_status(traffic.summary())?;
         sleep(POLL_INTERVAL).await;
         while let Some((member, status)) = members.take_ended() {
-            let outlook = match members.running.len() {
-                0 => "",
-                1 => " Without a majority, the last one issues only the IDs that it has reserved.",
-                _ if leader == Some(member.number) => " The others elect a new leader.",
-                _ => " The others continue.",
-            };
-            // Only a member that ended by itself has logged a reason.
-            let reason = status.code().filter(|code| *code != 0).map(|_| format!("{}\n", member.last_words()));
-            let reason = reason.unwrap_or_default();
-            print_output(&format!("\nMember {} has ended ({status}).{outlook}\n{reason}", member.number))?;
+            terminal.print(&ending(&member, status, leader, members))?;
+        }
+        if was_enter_pressed() {
+            for member in members.start_missing()? {
+                terminal.print(&format!("\nMember {} starts again, as process {}.\n", member.number, member.pid()))?;
+                // The last instructions are for fewer members.
+                leader = None;
+            }
         }
     }
     Ok(())
 }
 
-/// Waits until all members are ready, and creates the namespace.
+/// What the end of a member means.
+fn ending(member: &Member, status: ExitStatus, leader: Option<u64>, members: &Members) -> String {
+    let outlook = match &members.running[..] {
+        [] => String::new(),
+        [last] => format!(
+            " Without a majority, the last one issues only the IDs that it has reserved:\n    http://{}/ui/cluster",
+            last.ports.http
+        ),
+        _ if leader == Some(member.number) => " The others elect a new leader.".to_owned(),
+        _ => " The others continue.".to_owned(),
+    };
+    // Only a member that ended by itself has logged a reason.
+    let reason = status.code().filter(|code| *code != 0).map(|_| format!("{}\n", member.last_words()));
+    let restart = if is_interactive() { "Press Enter to restart the members that have ended.\n" } else { "" };
+    format!("\nMember {} has ended ({status}).{outlook}\n{}{restart}", member.number, reason.unwrap_or_default())
+}
+
+fn connection(member: &Member, key: &str) -> Connection {
+    Connection::to_server(WebUrl::of_listener(member.ports.http), Some(Secret::new(key)))
+}
+
+/// Waits until all members are ready, and creates the namespaces.
 async fn prepare(members: &mut Members) -> anyhow::Result<()> {
     let (mut stdout, mut stderr) = (std::io::sink(), std::io::sink());
     let mut silent = Console { stdout: &mut stdout, stderr: &mut stderr, progress: false };
@@ -85,13 +125,16 @@ async fn prepare(members: &mut Members) -> anyhow::Result<()> {
             sleep(POLL_INTERVAL).await;
         }
     }
-    let Command::Namespaces(create) = Invocation::parse(["stint", "namespaces", "create", NAMESPACE])?.command else {
-        unreachable!("these arguments name that command")
-    };
-    let server = WebUrl::of_listener(members.running[0].ports.http);
-    let connection = Connection::to_server(server, Some(Secret::new(members.key.as_str())));
-    let code = run_namespaces(&create, &connection, &mut silent).await?;
-    ensure!(code == ExitCode::SUCCESS, "can't create the namespace `{NAMESPACE}`");
+    let connection = connection(&members.running[0], &members.key);
+    // With small blocks, the console's picture changes within minutes.
+    for arguments in [&[NAMESPACE][..], &[NORMAL, "--max-block=1000"], &[ORDERED, "--ordered"]] {
+        let line = [&["stint", "namespaces", "create"], arguments].concat();
+        let Command::Namespaces(create) = Invocation::parse(line)?.command else {
+            unreachable!("these arguments name that command")
+        };
+        let code = run_namespaces(&create, &connection, &mut silent).await?;
+        ensure!(code == ExitCode::SUCCESS, "can't create the namespace `{}`", arguments[0]);
+    }
     Ok(())
 }
 
@@ -109,6 +152,7 @@ fn overview(members: &Members) -> String {
     let lines: Vec<_> = members.running.iter().map(line).collect();
     format!(
         "\n  member  process  HTTP                    Redis protocol   metrics\n{}\n\nThe namespace `{NAMESPACE}` exists. \
+         The demo itself draws and checks IDs from `{NORMAL}` and `{ORDERED}`.\n\
          Data and logs are in {}. Ctrl-C stops all members and deletes it.\n",
         lines.join("\n"),
         members.dir().display()
@@ -130,11 +174,15 @@ fn instructions(leader: &Member, members: &Members) -> String {
         "\nMember {} leads. Get IDs in another terminal; each member has its own block of them:\n\
          \x20   curl -s -X POST http://{http}/api/v1/namespaces/{NAMESPACE}/next -H 'X-Api-Key: {key}'; echo\n\
          \x20   redis-cli -h {} -p {} --no-auth-warning -a {key} INCR {NAMESPACE}\n\
+         Watch the console at member {}, and sign in with the key {key}\n\
+         \x20   http://{http}/ui/cluster\n\
+         \x20   http://{http}/ui/ids/namespaces/{NORMAL}\n\
          {next}:\n\
          \x20   kill -9 {}\n",
         leader.number,
         resp.ip(),
         resp.port(),
+        first.number,
         leader.pid()
     )
 }

@@ -1,5 +1,6 @@
 //! The pages in a real browser, as people use them.
 
+mod console;
 mod cors;
 mod forms;
 mod link_campaigns;
@@ -262,6 +263,8 @@ async fn fill_pages(client: &Client) -> String {
     let disabled = json!({ "disabled": { "status": 451, "reason": "W".repeat(300) } });
     assert_eq!(client.patch("/api/v1/links/blocked", &disabled).await.status, 200);
     assert_eq!(client.post("/api/v1/namespaces", &json!({ "name": "orders", "quota": 1000 })).await.status, 201);
+    client.post("/api/v1/namespaces", &json!({ "name": long, "start": 9_000_000_000_000_000_000_u64 })).await;
+    assert_eq!(client.post("/api/v1/ids", &json!({ "namespace": long })).await.status, 200);
     for _ in 0..2 {
         client.get_with(&format!("/{long}?utm_campaign={long}"), &[("referer", "https://news.example/")]).await;
     }
@@ -343,6 +346,7 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
         "/ui/statistics",
         "/ui/ids?quota=orders",
         "/ui/ids/pools",
+        &format!("/ui/ids/namespaces/{long}?id=9000000000000000000"),
         "/ui/cluster",
         "/ui/abuse",
         "/ui/domains",

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::process::Stdio;
 
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
-use tokio::process::{Child, ChildStdout};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
 
-use crate::support::{DEADLINE, command, eventually, shell};
+use crate::support::{Browser, Client, DEADLINE, command, eventually, shell};
 
 struct Demo {
     child: Child,
@@ -19,9 +19,22 @@ struct Demo {
 
 impl Demo {
     async fn start() -> Self {
+        Self::start_with(command(&[]).args(crate::readme::demo_arguments())).await
+    }
+
+    /// Runs a shell's command line on a terminal. `$STINT` is the program.
+    async fn on_a_terminal(line: &str) -> Self {
+        let mut script = Command::new("script");
+        script.args(["-qec", line, "/dev/null"]).env("STINT", env!("CARGO_BIN_EXE_stint")).env("SHELL", "/bin/sh");
+        Self::start_with(script.stdin(Stdio::piped()).kill_on_drop(true)).await
+    }
+
+    async fn press(&mut self, key: u8) {
+        self.child.stdin.as_mut().unwrap().write_all(&[key]).await.unwrap();
+    }
+
+    async fn start_with(program: &mut Command) -> Self {
         let temporary = tempfile::tempdir().unwrap();
-        let mut program = command(&[]);
-        program.args(crate::readme::demo_arguments());
         // The members would refuse to start if they inherited this setting.
         program.env("STINT_CLUSTER__ID", "wrong").env("TMPDIR", temporary.path());
         let mut child = program.stdout(Stdio::piped()).spawn().unwrap();
@@ -56,6 +69,7 @@ impl Demo {
 
     async fn stop_with(mut self, signal: &str) {
         self.shell(&format!("kill -s {signal} {}", self.child.id().unwrap())).await;
+        assert!(!self.line_with(" IDs, 0 twice, 0 out of order.").await.contains('\r'), "a pipe gets no status line");
         self.line_with("All members have stopped").await;
         assert!(self.child.wait().await.unwrap().success());
         assert!(!self.has_members());
@@ -81,6 +95,40 @@ async fn the_printed_commands_get_ids_before_and_after_they_kill_the_leader() {
     let ids: BTreeSet<u64> = answers.split_whitespace().map(|id| id.parse().expect(&answers)).collect();
     assert_eq!(ids.len(), 6, "{answers}");
     demo.stop_with("INT").await;
+}
+
+#[tokio::test]
+async fn on_a_terminal_a_line_counts_the_ids_and_enter_restarts_a_member() {
+    let mut demo = Demo::on_a_terminal("exec \"$STINT\" demo").await;
+    let key = demo.line_with("sign in with the key").await;
+    let console = demo.line_with("/ui/cluster").await.replace("/ui/cluster", "");
+    let browser =
+        Browser::signed_in(&Client::new(console.trim().to_owned(), None), key.rsplit(' ').next().unwrap()).await;
+    let says = async |path, text, times| browser.open(path).await.text().matches(text).count() == times;
+    eventually("a block on each member", || says("/ui/ids/namespaces/demo-normal", ">holds ", 3)).await;
+
+    let kill = demo.line_with("kill -9").await;
+    demo.shell(&kill).await;
+    assert!(demo.line_with(" IDs, 0 twice, 0 out of order.").await.starts_with('\r'));
+    demo.line_with("Press Enter").await;
+    eventually("a missing member", || says("/ui/cluster", " No answer</span>", 1)).await;
+    demo.press(b'\n').await;
+    demo.line_with("starts again").await;
+    eventually("three members", || says("/ui/cluster", " Follower</span>", 2)).await;
+    demo.press(3).await;
+    demo.line_with("All members have stopped").await;
+}
+
+#[tokio::test]
+async fn in_the_background_of_a_terminal_the_demo_prints_no_status_line_and_leaves_the_input_alone() {
+    let mut demo = Demo::on_a_terminal("set -m; timeout 60 \"$STINT\" demo & read -r line; kill $!; wait").await;
+    let kill = demo.line_with("kill -9").await;
+    demo.shell(&kill).await;
+    assert_eq!(demo.line_with("").await, "");
+    demo.line_with("has ended").await;
+    assert_eq!(demo.line_with("").await, "");
+    demo.press(b'\n').await;
+    demo.line_with("All members have stopped").await;
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ mod clicks;
 mod cluster;
 mod command_line;
 mod compat;
+mod console;
 mod crash;
 mod create;
 mod data_path;

@@ -21,7 +21,11 @@ async fn a_namespace_is_created_used_up_and_extended_and_its_ids_are_traced() {
     assert!(refused.status == 422 && refused.text().contains("value=\"My invoices\""), "{refused:?}");
     assert_eq!(visitor.submit("/ui/ids/namespaces", &namespace("invoices")).await.status, 403);
     let created = admin.submit("/ui/ids/namespaces", &namespace("invoices")).await;
-    assert_eq!((created.status.as_u16(), created.header("location")), (303, "/ui/ids"), "{created:?}");
+    assert_eq!(
+        (created.status.as_u16(), created.header("location")),
+        (303, "/ui/ids/namespaces/invoices"),
+        "{created:?}"
+    );
 
     let draw = |count| [("namespace", "invoices"), ("count", count), ("as", "number")];
     let drawn = visitor.submit("/ui/ids", &draw("3")).await;

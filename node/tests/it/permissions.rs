@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 64] = [
+const OPERATIONS: [(&str, &str, &str); 65] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -57,6 +57,7 @@ const OPERATIONS: [(&str, &str, &str); 64] = [
     ("GET /namespaces/{name}", "ids", ""),
     ("PATCH /namespaces/{name}", "admin", r#"{"floor": 5}"#),
     ("POST /namespaces/{name}/counters", "admin", r#"{"ids": [123456]}"#),
+    ("GET /namespaces/{name}/grants", "ids", ""),
     ("GET /patterns", "admin", ""),
     ("POST /patterns", "admin", r#"{"pattern": "tickets.*"}"#),
     ("PATCH /patterns/{pattern}", "admin", "{}"),

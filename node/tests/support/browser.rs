@@ -56,12 +56,12 @@ impl Browser {
 
     /// Submits a form of one of the server's pages.
     pub(crate) async fn submit(&mut self, path: &str, fields: &[(&str, &str)]) -> Response {
-        let page = self.open("/").await;
+        let page = self.open(if self.cookie.starts_with("stint_ids_") { "/ui/ids" } else { "/" }).await;
         let token = page.text().split("name=\"csrf\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
         let fields = [fields, &[("csrf", token.unwrap_or_default())]].concat();
         let answer = self.send(path, &[("sec-fetch-site", "same-origin")], &fields).await;
         if let Some((cookie, _)) = answer.header("set-cookie").split_once(';')
-            && cookie.starts_with("stint_session=")
+            && cookie.contains("_session=")
         {
             cookie.clone_into(&mut self.cookie);
         }

@@ -86,11 +86,13 @@ impl Group {
 
     /// One namespace, as this member knows it.
     pub(crate) fn namespace_report(&self, name: &NamespaceName) -> Option<NamespaceReport> {
-        let now_ms = self.now_ms();
+        let (now_ms, term) = (self.now_ms(), self.leading());
         self.state.read(|replica| {
             let paused = self.is_paused(&replica.state, name, now_ms);
             let mut report = NamespaceReport::of(&replica.state, name)?;
             report.paused = paused;
+            let window = |term| self.proposer.windows.lock().status(term, &replica.state, name);
+            report.window = term.filter(|_| report.status.ordered).map(window);
             Some(report)
         })
     }
@@ -143,6 +145,11 @@ impl Group {
                 condition.paused.extend(self.is_paused(state, name, now_ms).then(|| name.clone()));
             }
         });
+        condition.has_working_leader = Some(self.working_leader().is_some());
+        condition.ordered_window = Some(self.proposer.windows.lock().largest);
+        let answering: Vec<_> = self.survey.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();
+        condition.unreachable =
+            status.members.iter().map(|it| it.node_id).filter(|it| !answering.contains(it)).collect();
         (status, condition)
     }
 

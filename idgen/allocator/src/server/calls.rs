@@ -20,8 +20,8 @@ use super::super::group::{Group, Outcome};
 use super::super::member::AllocatorMember;
 use super::super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::super::rpc::{
-    CLUSTER, CONFIRMED, JoinRequest, LEADER, LEADERLESS, MAX_REQUEST, OriginRequest, REFUSED, Refusal, RefusalKind,
-    Replacement, SENDER, Standing, TARGET, TIMELINE, VOTERS, path, put,
+    CLUSTER, CONFIRMED, GrantsRequest, JoinRequest, LEADER, LEADERLESS, MAX_REQUEST, OriginRequest, REFUSED, Refusal,
+    RefusalKind, Replacement, SENDER, Standing, TARGET, TIMELINE, VOTERS, path, put,
 };
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
@@ -176,6 +176,7 @@ fn max_body(path: &str) -> Option<usize> {
         | path::LEASES
         | path::MEMBERS
         | path::ORIGIN
+        | path::GRANTS
         | path::NAMESPACE
         | path::PATTERN
         | path::EXPORT
@@ -274,9 +275,10 @@ async fn recorded(group: &Group, command: &Command, running: impl Future<Output 
 /// Answers the calls that have no commands.
 async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
     if !was_passed_on
-        && let Some(path) = [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::EXPORT]
-            .into_iter()
-            .find(|known| *known == path)
+        && let Some(path) =
+            [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::GRANTS, path::EXPORT]
+                .into_iter()
+                .find(|known| *known == path)
         && let Some(answer) = group.leaders_answer(path, body).await
     {
         return Ok(answer);
@@ -312,6 +314,10 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
         },
         path::PATTERN => Ok(json(&group.pattern_status(&decode_record(body).map_err(Refusal::unreadable)?))),
         path::EXPORT => Ok(encode_record(&group.export().await?).into()),
+        path::GRANTS => {
+            let GrantsRequest { namespace, count, only_live } = decode_record(body).map_err(Refusal::unreadable)?;
+            Ok(json(&group.latest_grants(&namespace, count, only_live).await?))
+        }
         path::ORIGIN => {
             let OriginRequest { namespace, id } = decode_record(body).map_err(Refusal::unreadable)?;
             Ok(encode_record(&group.find_origin(&namespace, id).await?).into())

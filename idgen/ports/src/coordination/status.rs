@@ -80,6 +80,16 @@ pub struct NamespaceStatus {
     pub ordered: bool,
 }
 
+/// The IDs of an ordered namespace that the leader has committed in advance. They end at the namespace's floor.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WindowStatus {
+    /// How many IDs the window may have. 0 if the namespace gets no window.
+    pub largest: u64,
+    /// The first counter of the window that the leader hasn't issued. `None` if the window is empty.
+    pub next: Option<u64>,
+}
+
 impl NamespaceStatus {
     #[doc(hidden)]
     pub fn of(state: &State, namespace: &stint_idgen::allocator::NamespaceStatus<'_>) -> Self {

@@ -176,12 +176,11 @@ pub fn unknown_key() -> Problem {
 /// Finds the session of the browser that sent the request, and who signed in. Other sites must not change anything on
 /// behalf of their visitors, so a request that isn't just for reading must come from one of this server's own pages.
 pub(super) async fn find_session(parts: &Parts, api: &IdApi) -> Result<Option<(Checked, Ticket)>, Problem> {
-    let Some(sessions) = &api.sessions else { return Ok(None) };
     if !parts.method.is_safe() && is_from_own_page(&parts.headers, &api.settings.public_url) != Some(true) {
         return Ok(None);
     }
     let now = UnixMs::from_clock(api.clock.unix_ms());
-    let Some(ticket) = sessions.find(&parts.headers, now) else { return Ok(None) };
+    let Some(ticket) = api.sessions.find(&parts.headers, now) else { return Ok(None) };
     Ok(identify(parts, api, &ticket.credential).await?.map(|checked| (checked, ticket)))
 }
 

@@ -26,6 +26,7 @@ use super::html::message;
 use super::html::session::KnownSession;
 use super::limits::Sender;
 use super::routes::compat::yourls;
+use super::routes::docs;
 use super::state::{IdApi, RequestId};
 use super::visitors::{wants_html, wants_json};
 
@@ -279,7 +280,7 @@ fn is_health_check(route: &str) -> bool {
 
 /// Whether the route answers with files that are always in memory.
 fn is_file(route: &str) -> bool {
-    ["/static/{file}", "/openapi.json", "/docs/{*path}"].contains(&route)
+    ["/static/{file}", "/openapi.json", docs::IDS_ONLY, "/docs/{*path}"].contains(&route)
 }
 
 /// Where the operator sends visitors of `uri` instead of showing this error.

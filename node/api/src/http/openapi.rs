@@ -46,6 +46,10 @@ impl Modify for KeyHeaders {
 /// which clients reach the server.
 pub(super) fn to_json(routes: impl IntoIterator<Item = OpenApi>, base: &str) -> String {
     let mut document = routes.into_iter().fold(Document::openapi(), OpenApi::merge_from);
+    // Swagger UI would show an empty section for a tag without routes.
+    let operations = document.paths.paths.values().flat_map(|it| [&it.get, &it.post, &it.put, &it.patch, &it.delete]);
+    let used: Vec<_> = operations.flatten().flat_map(|operation| &operation.tags).flatten().collect();
+    document.tags.get_or_insert_default().retain(|tag| used.contains(&&tag.name));
     if !base.is_empty() {
         document.servers = Some(vec![Server::new(base)]);
     }

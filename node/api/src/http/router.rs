@@ -35,6 +35,7 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
         .routes(routes!(namespaces::create_namespace, namespaces::list_namespaces))
         .routes(routes!(namespaces::get_namespace, namespaces::update_namespace))
         .routes(routes!(ids::counters::find_counters))
+        .routes(routes!(ids::grants::list_grants))
         .routes(routes!(patterns::create_pattern, patterns::list_patterns))
         .routes(routes!(patterns::update_pattern))
         .routes(routes!(workers::lease_worker))
@@ -117,10 +118,11 @@ pub fn router(api: Arc<Api>, pages: Router<Arc<Api>>) -> Routes {
 }
 
 /// The public port of a node that serves only IDs. Routes that need a database return the error `ids-only`.
-pub fn ids_only_router(api: Arc<IdApi>) -> Routes {
+pub fn ids_only_router(api: Arc<IdApi>, pages: Router<Arc<IdApi>>) -> Routes {
     let missing = link_routes().into_openapi().paths.paths.into_keys();
-    let routes = missing.fold(Router::new(), |routes, path| routes.route(&path, any(ids_only)));
-    complete(routes, api)
+    let routes = missing.fold(pages, |routes, path| routes.route(&path, any(ids_only)));
+    let document = Bytes::from(to_json([id_routes().into_openapi()], api.settings.base_path()));
+    complete(routes.route(docs::IDS_ONLY, get(async move || openapi(document))), api)
 }
 
 /// Adds the routes and middleware that every node has: IDs, static files, documentation and CORS.

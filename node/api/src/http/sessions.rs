@@ -1,6 +1,8 @@
 //! Sessions of browsers. A session is an encrypted cookie with the hash of an API key, or with a person's ID and
 //! security stamp. Every node with the same code key can read the cookie, and none has to store it. A session ends when
 //! the API key is revoked, the stamp is replaced, or its expiry time passes.
+//!
+//! Nodes that serve only IDs have no code key, so they derive a key from the cluster's secret.
 
 use std::sync::Arc;
 
@@ -13,18 +15,24 @@ use stint_model::domain::identity::Credential;
 use stint_model::domain::label::Title;
 use stint_model::domain::person::{PersonId, Stamp, Team};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::entropy::Entropy;
+use stint_model::ports::entropy::{Entropy, random_128};
 
 use super::sealer::Sealer;
 
-/// The name of the cookie.
-pub const COOKIE: &str = "stint_session";
+const COOKIE: &str = "stint_session";
+/// Browsers send a cookie to all ports of a host. With one name, signing in to one kind of node would end the session
+/// with the other.
+const COOKIE_WITHOUT_LINKS: &str = "stint_ids_session";
 
 /// Begins and recognises sessions.
 #[derive(Debug)]
 pub struct Sessions {
+    /// The name of the cookie.
+    pub cookie: &'static str,
     /// Encrypts the sessions of API keys that haven't switched teams. Nodes of every release read this format.
     of_keys: Sealer,
+    /// Decrypts the sessions from before a change of the cluster's secret.
+    previous: Option<Sealer>,
     /// Encrypts the sessions that name a team. Releases without teams can't decrypt them, and see no session.
     in_teams: Sealer,
     /// Encrypts flash messages, which are shown once on the page after a form.
@@ -52,9 +60,25 @@ enum Principal {
 impl Sessions {
     pub fn new(code_key: &CodeKey, entropy: Arc<dyn Entropy>) -> Self {
         Self {
+            cookie: COOKIE,
+            previous: None,
             of_keys: Sealer::new(code_key, "sessions", Arc::clone(&entropy)),
             in_teams: Sealer::new(code_key, "sessions in teams", Arc::clone(&entropy)),
             notes: Sealer::new(code_key, "notes for the next page", entropy),
+        }
+    }
+
+    /// The sessions of a node that serves only IDs. Without a secret, only this process can read them.
+    pub fn without_links(secret: Option<&str>, previous_secret: Option<&str>, entropy: &Arc<dyn Entropy>) -> Self {
+        let with_key = |key| Self::new(&CodeKey::from_bytes(key), Arc::clone(entropy));
+        let key_of = |secret: &str| {
+            let hash = Sha256::new_with_prefix("stint: sessions without links\0").chain_update(secret).finalize();
+            std::array::from_fn(|index| hash[index])
+        };
+        Self {
+            cookie: COOKIE_WITHOUT_LINKS,
+            previous: previous_secret.map(|secret| with_key(key_of(secret)).of_keys),
+            ..with_key(secret.map_or_else(|| random_128(&**entropy), key_of))
         }
     }
 
@@ -72,14 +96,14 @@ impl Sessions {
 
     /// The session to which a request belongs, if any.
     pub fn find(&self, headers: &HeaderMap, now: UnixMs) -> Option<Ticket> {
-        cookies(headers, COOKIE).find_map(|value| {
+        cookies(headers, self.cookie).find_map(|value| {
             let (credential, end) = self.open(value).filter(|(_, end)| now < *end)?;
             Some(Ticket { credential, end, csrf: csrf_of(value) })
         })
     }
 
     fn open(&self, value: &str) -> Option<(Credential, UnixMs)> {
-        if let Some(content) = self.of_keys.open(value) {
+        if let Some(content) = self.of_keys.open(value).or_else(|| self.previous.as_ref()?.open(value)) {
             let (end, hash, _name): (u64, [u8; 32], &str) = postcard::from_bytes(&content).ok()?;
             return Some((Credential::key(ApiKeyHash(hash)), UnixMs::from_clock(end)));
         }
@@ -147,6 +171,19 @@ mod tests {
             assert_eq!(sessions().find(&headers, day(14)).unwrap().credential, credential);
             assert_eq!(sessions().find(&headers, day(15)), None);
         }
+    }
+
+    #[test]
+    fn nodes_without_links_share_sessions_only_through_a_secret() {
+        let entropy: Arc<dyn Entropy> = Arc::new(OsEntropy);
+        let node = |secret, previous| Sessions::without_links(secret, previous, &entropy);
+        let opens = |writer: &Sessions, reader: &Sessions| {
+            reader.open(&writer.begin(&Credential::key(ApiKeyHash::of("key")), "laptop", day(1))).is_some()
+        };
+        let (old, alone) = (node(Some("old"), None), node(None, None));
+        assert!(opens(&old, &node(Some("old"), None)) && opens(&old, &node(Some("new"), Some("old"))));
+        assert!(!opens(&old, &node(Some("new"), None)));
+        assert!(opens(&alone, &alone) && !opens(&alone, &node(None, None)));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The state that handlers share: [`IdApi`] for the routes of all nodes, and [`Api`] for those that need a database.
 
+use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -72,8 +73,12 @@ pub struct IdApi {
     pub decode: DecodeIds,
     /// Finds out who sends a request.
     pub callers: IdentifyCallers,
-    /// The sessions of browsers. A node that serves only IDs has none.
-    pub sessions: Option<Sessions>,
+    /// The sessions of browsers.
+    pub sessions: Sessions,
+    /// Counts failed sign-ins.
+    pub failed_sign_ins: SignInMetrics,
+    /// The runbook and the other documents below `/docs`.
+    pub manual: Manual,
     /// The short domains, for the look of error pages. A node that serves only IDs has none.
     pub known_domains: Option<Arc<KnownDomains>>,
     /// Records administrative changes.
@@ -145,17 +150,20 @@ pub struct Api {
     pub codec: Arc<KeyCodec>,
     /// Encrypts and decrypts pagination cursors.
     pub cursors: Cursors,
-    /// Counts failed sign-ins.
-    pub failed_sign_ins: SignInMetrics,
-    /// The runbook and the other documents below `/docs`.
-    pub manual: Manual,
 }
 
 /// Settings of the public port.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct HttpSettings {
     /// What short URLs begin with, without a final slash.
     pub public_url: String,
+    /// Whether the public URL is a loopback address, which other machines can't use.
+    pub is_local: bool,
+    /// Whether the front page links to the page "IDs".
+    pub advertises_ids: bool,
+    /// The port for the Redis protocol, if the node has one.
+    pub resp: Option<RespPort>,
     /// The name and look of the pages.
     pub brand: Arc<Brand>,
     /// The status of a redirect: 301, 302, 307 or 308.
@@ -182,6 +190,20 @@ pub struct HttpSettings {
     pub max_body_size: usize,
     /// How long a request may take.
     pub request_timeout: Duration,
+}
+
+/// How clients reach the port for the Redis protocol.
+#[derive(Clone, Copy, Debug)]
+pub struct RespPort {
+    pub address: SocketAddr,
+    pub has_tls: bool,
+}
+
+impl IdApi {
+    /// False on a node that serves only IDs.
+    pub const fn has_links(&self) -> bool {
+        self.known_domains.is_some()
+    }
 }
 
 impl HttpSettings {

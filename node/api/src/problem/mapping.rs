@@ -248,7 +248,9 @@ impl From<DecodeError> for Problem {
                  or a client's text, which ends with `_` and 13 digits of Base32",
             ),
             DecodeError::Denied(error) => error.into(),
-            DecodeError::NotAdmin | DecodeError::Scrambled => Self::new(ProblemKind::Forbidden, error.to_string()),
+            DecodeError::NotAdmin | DecodeError::Scrambled | DecodeError::HiddenBlocks(_) => {
+                Self::new(ProblemKind::Forbidden, error.to_string())
+            }
             DecodeError::NotScrambled(_) => Self::field(ProblemKind::InvalidField, "name", error.to_string()),
             DecodeError::OtherDigits(_) => Self::field(ProblemKind::InvalidField, "ids", error.to_string()),
             DecodeError::NoLinks => Self::ids_only(),

@@ -1,13 +1,14 @@
 //! `stint ids`: gets any number of IDs, and prints one on each line.
 
 use std::io::{BufWriter, Write};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::error::ClientError;
-use super::http::{Answer, BRIEF, Call, PATIENT};
+use super::http::{Answer, ApiClient, BRIEF, Call, PATIENT};
 use super::{Connection, Console};
 use crate::args::IdsArgs;
 
@@ -17,6 +18,24 @@ const PER_REQUEST: u64 = 100_000;
 #[derive(Debug, Deserialize)]
 struct Issued {
     ids: Vec<u64>,
+}
+
+/// Gets one ID at a time from a server, over a connection that stays open.
+#[derive(Debug)]
+pub struct SingleIds(ApiClient);
+
+impl SingleIds {
+    /// # Errors
+    /// If the connection's API key or certificates can't be used.
+    pub fn new(connection: &Connection) -> anyhow::Result<Self> {
+        Ok(Self(connection.client(Duration::ZERO)?))
+    }
+
+    /// Sends one request, which isn't repeated. `None` if it fails.
+    pub async fn next(&self, namespace: &str) -> Option<u64> {
+        let call = Call::repeatable_post("/api/v1/ids", &json!({ "namespace": namespace }));
+        self.0.send(&call, |answer| read(answer, 1)).await.ok()?.pop()
+    }
 }
 
 pub(super) async fn run(args: &IdsArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<()> {

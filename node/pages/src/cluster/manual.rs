@@ -13,7 +13,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::manual::Manual;
-use stint_api::http::state::Api;
+use stint_api::http::state::IdApi;
 
 /// A page of the manual.
 #[derive(Clone, Copy)]
@@ -40,15 +40,15 @@ struct ManualPage {
 }
 
 /// One route for each document.
-pub(super) fn routes() -> Router<Arc<Api>> {
+pub(super) fn routes() -> Router<Arc<IdApi>> {
     DOCUMENTS.into_iter().fold(Router::new(), |routes, document| {
         let handler =
-            async move |api: State<Arc<Api>>, session: Option<Session>| show(&api, session.as_ref(), document);
+            async move |api: State<Arc<IdApi>>, session: Option<Session>| show(&api, session.as_ref(), document);
         routes.route(&format!("/docs/{}", document.name), get(handler))
     })
 }
 
-fn show(api: &Api, session: Option<&Session>, document: Document) -> Response {
+fn show(api: &IdApi, session: Option<&Session>, document: Document) -> Response {
     let layout = Layout::new(api, session, Section::Cluster);
     let text = to_html((document.markdown)(&api.manual), &layout.base);
     page(StatusCode::OK, &ManualPage { layout, title: document.title, text })

@@ -1,4 +1,4 @@
-//! The tables of `/ui/cluster`: one for each kind of server, with unhealthy servers first.
+//! The tables of `/ui/cluster`: one for each kind of server. A long table has the unhealthy servers first.
 
 use std::time::Duration;
 
@@ -32,12 +32,18 @@ pub(super) struct Panel {
     pub(super) rows: Vec<Row>,
     /// How many rows are left out.
     pub(super) more: usize,
+    /// A sentence below the table.
+    pub(super) note: Option<String>,
+    /// Whether the rows are namespaces, and link to their pages.
+    pub(super) lists_namespaces: bool,
 }
 
 /// A row of a table.
 #[derive(Debug)]
 pub(super) struct Row {
     pub(super) name: String,
+    /// A second line below the name.
+    pub(super) detail: Option<String>,
     /// The icon of the state, if it has one.
     pub(super) level: Option<Level>,
     pub(super) state: String,
@@ -68,21 +74,30 @@ impl Level {
 impl Row {
     fn new(name: &str, level: Level, state: impl Into<String>, value: impl Into<String>) -> Self {
         let name = if name.is_empty() { "This process" } else { short_name(name) };
-        Self { name: name.to_owned(), level: Some(level), state: state.into(), value: value.into() }
+        Self { name: name.to_owned(), detail: None, level: Some(level), state: state.into(), value: value.into() }
     }
 }
 
 /// The tables for the servers that this deployment has.
 pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
     let panel = |title, purpose, state, value, mut rows: Vec<Row>| {
-        rows.sort_by_key(|row| row.level);
+        // A short table keeps its order, so that rows don't jump while somebody watches a failover.
+        if rows.len() > LISTED {
+            rows.sort_by_key(|row| row.level);
+        }
         let more = rows.len().saturating_sub(LISTED);
         rows.truncate(LISTED);
-        Panel { title, purpose, state, value, rows, more }
+        Panel { title, purpose, state, value, rows, more, note: None, lists_namespaces: false }
     };
     let panels = [
-        panel("Allocators", "give out blocks of IDs", "State", "Behind", allocators(overview)),
-        panel("Reserved IDs", "of this node, and how long they last", "State", "Last for", reserved(overview)),
+        Panel {
+            note: windows(overview),
+            ..panel("Allocators", "give out blocks of IDs", "State", "Behind", allocators(overview))
+        },
+        Panel {
+            lists_namespaces: true,
+            ..panel("Reserved IDs", "of this node, and how long they last", "State", "Last for", reserved(overview))
+        },
         panel("Postgres", "keeps the links", "State", "Behind", databases(overview)),
         panel("Redis", "makes it fast; Stint works without it", "State", "", redis(overview)),
         panel("Nodes", "that hold IDs", "IDs", "Asked for more", nodes(overview, now_ms)),
@@ -91,26 +106,39 @@ pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
 }
 
 fn allocators(overview: &Overview) -> Vec<Row> {
-    let members = overview.members();
-    if members.is_empty()
-        && let Some(contact) = &overview.contact
-    {
-        let state = if matches!(contact, Contact::Rejected(_)) { "Refused" } else { "No answer" };
-        return vec![Row::new("All", Level::Bad, state, "–")];
-    }
-    let row = |Member { name, is_voter, state }: Member| match state {
-        MemberState::Leads => Row::new(&name, Level::Good, "Leader", "–"),
-        MemberState::Follows { behind } => {
-            let role = if is_voter { "Member" } else { "Joins" };
-            let entries = if behind == 0 { "–".to_owned() } else { format!("{} entries", number(behind)) };
-            Row::new(&name, Level::Good, role, entries)
+    let (members, term) = match &overview.allocators {
+        Some(status) => (overview.members(), status.term),
+        None => (overview.last_known.clone(), 0),
+    };
+    let silence = if matches!(overview.contact, Some(Contact::Rejected(_))) { "Refused" } else { "No answer" };
+    let row = |member: Member| {
+        let (level, state, behind) = match member.state {
+            MemberState::Leads if overview.is_leader_silent() => (Level::Warn, "Leader, no answer".to_owned(), None),
+            MemberState::Leads => (Level::Good, format!("Leader in term {}", number(term)), None),
+            MemberState::Follows { behind } => {
+                let role = if member.is_voter { "Follower" } else { "Joins" };
+                let unit = if behind == 1 { "entry" } else { "entries" };
+                (Level::Good, role.to_owned(), (behind > 0).then(|| format!("{} {unit}", number(behind))))
+            }
+            MemberState::Silent { silence } => (Level::Bad, "No answer".to_owned(), silence.map(span)),
+            MemberState::Unreachable => (Level::Bad, silence.to_owned(), None),
+            MemberState::Leaderless => (Level::Warn, "Has no leader".to_owned(), None),
+            MemberState::Unknown => (Level::Warn, "Not known".to_owned(), None),
+        };
+        let row = Row::new(&member.name, level, state, behind.as_deref().unwrap_or("–"));
+        match member.number {
+            Some(number) => Row { name: format!("Member {number}"), detail: Some(row.name), ..row },
+            None => row,
         }
-        MemberState::Silent { silence } => {
-            Row::new(&name, Level::Bad, "No answer", silence.map_or_else(|| "–".to_owned(), span))
-        }
-        MemberState::Unknown => Row::new(&name, Level::Warn, "Not known", "–"),
     };
     members.into_iter().map(row).collect()
+}
+
+fn windows(overview: &Overview) -> Option<String> {
+    overview.condition.ordered_window.map(|largest| match largest {
+        0 => "Windows are off: each request for ordered IDs waits for a commit.".to_owned(),
+        _ => format!("Windows: the leader commits up to {} IDs of an ordered namespace in advance.", number(largest)),
+    })
 }
 
 fn reserved(overview: &Overview) -> Vec<Row> {
@@ -118,7 +146,10 @@ fn reserved(overview: &Overview) -> Vec<Row> {
         let (level, state) = if reserved.are_few() { (Level::Warn, "Few") } else { (Level::Good, "Enough") };
         Row::new(reserved.namespace.as_str(), level, state, headroom(reserved.lasts))
     };
-    overview.reserved.iter().map(row).collect()
+    let mut all: Vec<_> = overview.reserved.iter().collect();
+    let is_long = all.len() > LISTED;
+    all.sort_by_key(|&reserved| (is_long.then_some(reserved.lasts), &reserved.namespace));
+    all.into_iter().map(row).collect()
 }
 
 fn databases(overview: &Overview) -> Vec<Row> {
@@ -154,9 +185,18 @@ fn nodes(overview: &Overview, now_ms: u64) -> Vec<Row> {
     for holder in overview.allocators.iter().flat_map(|status| &status.activity.holders) {
         nodes.entry(&holder.label).and_modify(|node| node.ids += holder.ids).or_insert_with(|| holder.clone());
     }
+    if nodes.len() <= LISTED {
+        nodes.sort_unstable_keys();
+    }
     let row = |node: HolderStatus| {
         let silence = Duration::from_millis(now_ms.saturating_sub(node.seen_ms));
-        Row { name: node.label, level: None, state: rounded(node.ids), value: format!("{} ago", span(silence)) }
+        Row {
+            name: node.label,
+            detail: None,
+            level: None,
+            state: rounded(node.ids),
+            value: format!("{} ago", span(silence)),
+        }
     };
     nodes.into_values().map(row).collect()
 }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::namespace_name;
-use stint_api::http::state::Api;
+use stint_api::http::state::IdApi;
 use stint_idgen::allocator::PeriodUnit;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_service::namespaces::{Kind, NamespaceSettings};
@@ -53,17 +53,18 @@ pub(super) struct CreateForm {
 }
 
 impl NewNamespace {
-    /// Creates the namespace or the pattern.
-    pub(super) async fn create(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
+    /// Creates the namespace or the pattern, and returns the path of the page that shows it.
+    pub(super) async fn create(&self, api: &IdApi, admin: &Permit<Administer>) -> Result<String, Problem> {
         let (name, settings) = (self.name.trim(), self.settings()?);
         if self.kind == FormKind::Pattern {
             let most = whole_number("max_namespaces", &self.max_namespaces)?;
             let most = most.map(|most| u32::try_from(most).unwrap_or(u32::MAX));
             api.patterns.create(admin, name, &settings, most).await?;
-        } else {
-            api.create_namespace(admin, &namespace_name("name", name.to_owned())?, settings).await?;
+            return Ok(super::LIST.to_owned());
         }
-        Ok(())
+        let name = namespace_name("name", name.to_owned())?;
+        api.create_namespace(admin, &name, settings).await?;
+        Ok(super::namespace::path(&name))
     }
 
     fn settings(&self) -> Result<NamespaceSettings, Problem> {

@@ -1,13 +1,15 @@
-//! Periodic and scrambled namespaces and patterns, in words.
+//! The kinds of namespaces, and patterns, in words.
 
 use std::collections::HashMap;
 
-use stint_api::http::html::format::number;
+use stint_api::http::html::format::{number, rounded};
 use stint_idgen::allocator::{PatternStatus, PeriodUnit, Periodic, Shape};
-use stint_service::namespaces::Supply;
+use stint_service::namespaces::{Order, Supply};
 
 /// How many of the namespaces that match one pattern, such as `tickets.*`, the page lists.
 const PER_PATTERN: usize = 10;
+/// With at least this many IDs left, the pages show "Plenty" instead of the number.
+const PLENTY: u64 = 1_000_000_000_000_000;
 
 /// A pattern in its table.
 pub(super) struct PatternRow {
@@ -47,11 +49,14 @@ pub(super) fn thin_out(supplies: &[Supply]) -> Vec<&Supply> {
     kept
 }
 
-/// What the IDs of a namespace with this shape look like.
-pub(super) fn describe(shape: &Shape) -> String {
-    match shape {
-        Shape::Scrambled { digits } => format!("scrambled, {digits} digits"),
-        Shape::Periodic(Periodic { unit, time_zone, .. }) => {
+/// The kind of a namespace, in a few words.
+pub(super) fn describe(shape: Option<&Shape>, order: Order) -> String {
+    match (shape, order) {
+        (None, Order::None) => "normal, in blocks".to_owned(),
+        (None, Order::Ordered) => "ordered".to_owned(),
+        (None, Order::Compact) => "ordered and compact".to_owned(),
+        (Some(Shape::Scrambled { digits }), _) => format!("scrambled, {digits} digits"),
+        (Some(Shape::Periodic(Periodic { unit, time_zone, .. })), _) => {
             let unit = match unit {
                 PeriodUnit::Day => "day",
                 PeriodUnit::Month => "month",
@@ -60,6 +65,15 @@ pub(super) fn describe(shape: &Shape) -> String {
             format!("starts again each {unit} ({time_zone})")
         }
     }
+}
+
+/// An ID for people. Separators would tear the date in a periodic ID apart.
+pub(super) fn id_text(shape: Option<&Shape>, id: u64) -> String {
+    if shape.and_then(Shape::periodic).is_some() { id.to_string() } else { number(id) }
+}
+
+pub(super) fn ids_left(count: u64) -> String {
+    if count >= PLENTY { "Plenty".to_owned() } else { rounded(count) }
 }
 
 /// The current period of a periodic namespace, such as "today".

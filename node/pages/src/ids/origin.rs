@@ -38,7 +38,7 @@ impl Origin {
             Trace::Granted { grant, run, state } => Self::granted(decoded.counter.unwrap_or(id), &grant, run, state),
             Trace::Forgotten { before_ms } => Self {
                 title: format!("From {} or earlier", day(UnixMs::from_clock(before_ms))),
-                facts: vec![("Status", "Given out or skipped. Only the latest blocks are remembered".to_owned())],
+                facts: vec![("Status", "Granted or skipped. Ordered IDs and old blocks have no record".to_owned())],
                 ..Self::default()
             },
             Trace::Snowflake(snowflake) => {

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::namespace_name;
 use stint_api::http::html::format::number;
-use stint_api::http::state::Api;
+use stint_api::http::state::IdApi;
 use stint_idgen::base62;
 use stint_model::domain::identity::Identity;
 use stint_model::domain::permit::{Administer, Permit};
@@ -55,7 +55,7 @@ impl Default for Wanted {
 }
 
 impl Wanted {
-    pub(super) async fn draw(&self, api: &Api, sender: &Identity) -> Result<Drawn, Problem> {
+    pub(super) async fn draw(&self, api: &IdApi, sender: &Identity) -> Result<Drawn, Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
         let runs = api.ids.issue(sender, &namespace, self.count, self.format == Format::Ranges).await?;
         let new = if self.count == 1 { "new ID" } else { "new IDs" };
@@ -93,7 +93,7 @@ fn range(run: &IdRun) -> String {
 }
 
 /// Finds out where an ID comes from.
-pub(super) async fn find_origin(api: &Api, sender: &Identity, namespace: &str, id: &str) -> Result<Origin, Problem> {
+pub(super) async fn find_origin(api: &IdApi, sender: &Identity, namespace: &str, id: &str) -> Result<Origin, Problem> {
     let namespace = namespace_name("namespace", namespace.to_owned())?;
     match api.decode.decode_for(sender, &namespace, id.trim(), false).await {
         Ok(decoded) => Ok(Origin::new(decoded)),
@@ -106,7 +106,7 @@ pub(super) async fn find_origin(api: &Api, sender: &Identity, namespace: &str, i
 }
 
 impl NewQuota {
-    pub(super) async fn set(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
+    pub(super) async fn set(&self, api: &IdApi, admin: &Permit<Administer>) -> Result<(), Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
         let change = NamespaceChange { quota: Some(whole_number("quota", &self.quota)?), ..NamespaceChange::default() };
         api.namespaces.change(admin, &namespace, change).await?;

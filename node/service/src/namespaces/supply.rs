@@ -12,6 +12,26 @@ use super::Rest;
 const MIN_SPAN_MS: u64 = 3_600_000;
 const DAY_MS: u128 = 24 * 3_600_000;
 
+/// Whether the IDs of a namespace rise in the order of the requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// No: each node issues IDs from blocks of its own.
+    None,
+    Ordered,
+    /// Ordered, and without skips.
+    Compact,
+}
+
+impl Order {
+    pub const fn of(namespace: &NamespaceReport) -> Self {
+        match (namespace.compact, namespace.status.ordered) {
+            (true, _) => Self::Compact,
+            (false, true) => Self::Ordered,
+            (false, false) => Self::None,
+        }
+    }
+}
+
 /// What is left of a namespace.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Supply {
@@ -20,6 +40,11 @@ pub struct Supply {
     pub shape: Option<Shape>,
     /// The prefix of the pattern that the namespace belongs to, such as `tickets.` for `tickets.*`.
     pub pattern: Option<NamespaceName>,
+    pub order: Order,
+    /// How many IDs nodes have received.
+    pub granted: u64,
+    /// The lowest ID that can still be granted. For `links` and scrambled namespaces, this is a counter.
+    pub floor: u64,
     /// How many IDs nodes can receive in total. `None` means no limit.
     pub quota: Option<u64>,
     /// How much of the namespace's range or quota is used, in percent.
@@ -49,10 +74,13 @@ impl Supply {
             let span_ms = now_ms.saturating_sub(recent.since_ms).max(MIN_SPAN_MS);
             (u128::from(recent.ids), u128::from(span_ms))
         });
-        let Rest { left, used_ratio, .. } = Rest::of(&report, now_ms);
+        let Rest { floor, left, used_ratio } = Rest::of(&report, now_ms);
         let lasts = rate.map(|(ids, span_ms)| Duration::from_millis(clamp(u128::from(left) * span_ms / ids)));
         let is_period_full = report.status.left() > 0 && end_of_period(&report, now_ms) == Some(report.status.floor);
         Self {
+            order: Order::of(&report),
+            granted: report.status.totals.granted,
+            floor,
             name: report.status.name,
             shape: report.shape,
             pattern: report.pattern,

@@ -125,7 +125,7 @@ pub(super) async fn start_shortener(
         clients: rate_limits(config, redis.as_ref().zip(Some(deployment.as_str())), &registry, runtime),
         keys: configured_keys(config)?,
         warm: &config.ids.warm,
-        settings: http_settings(config, Role::Serve, &ports.public_url)?,
+        settings: http_settings(config, Role::Serve, &ports)?,
         registry: &registry,
         background: &background,
         stopping: ports.stopping(),

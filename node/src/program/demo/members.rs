@@ -24,6 +24,8 @@ pub(super) struct Members {
     pub(super) key: String,
     /// The environment variables that all members share.
     pub(super) environment: Vec<(String, String)>,
+    /// The ports of all members, also of those that have ended.
+    ports: Vec<Ports>,
     dir: TempDir,
 }
 
@@ -60,12 +62,21 @@ impl Members {
             ("STINT_HTTP__DRAIN_DELAY", "0s".to_owned()),
         ];
         let environment = environment.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        let mut members = Self { running: Vec::new(), key, environment, dir };
-        for (number, ports) in (1..).zip(ports) {
-            let member = members.spawn(number, ports).with_context(|| format!("can't start member {number}"))?;
-            members.running.push(member);
-        }
+        let mut members = Self { running: Vec::new(), key, environment, ports, dir };
+        members.start_missing()?;
         Ok(members)
+    }
+
+    /// Starts the members that don't run, with the data that they had, and returns them.
+    pub(super) fn start_missing(&mut self) -> anyhow::Result<&[Member]> {
+        let before = self.running.len();
+        for (number, &ports) in (1..).zip(&self.ports) {
+            if self.running.iter().all(|member| member.number != number) {
+                let member = self.spawn(number, ports).with_context(|| format!("can't start member {number}"))?;
+                self.running.push(member);
+            }
+        }
+        Ok(&self.running[before..])
     }
 
     fn spawn(&self, number: u64, ports: Ports) -> std::io::Result<Member> {
@@ -84,7 +95,7 @@ impl Members {
             .envs(self.environment.iter().cloned())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
-            .stderr(File::create(&log)?)
+            .stderr(File::options().create(true).append(true).open(&log)?)
             // Its own process group keeps the terminal from sending Ctrl-C to the member too.
             .process_group(0)
             .spawn()?;

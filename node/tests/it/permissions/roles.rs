@@ -86,6 +86,8 @@ const PAGES: &[(&str, &str, &str)] = &[
     ("POST /ui/ids", "ids", "namespace=orders&count=1&as=number"),
     ("GET /ui/ids/namespaces", "ids", ""),
     ("POST /ui/ids/namespaces", "admin", "name=orders"),
+    ("GET /ui/ids/namespaces/{name}", "ids", ""),
+    ("POST /ui/ids/namespaces/{name}", "ids", "namespace=orders&count=1&as=number"),
     ("GET /ui/ids/pools", "ids", ""),
     ("GET /ui/ids/quota", "ids", ""),
     ("POST /ui/ids/quota", "admin", "namespace=orders&quota=5"),
@@ -151,7 +153,9 @@ fn is_allowed((role, rights): (&str, &str), needed: &str, request: &str) -> bool
 async fn check_pages(shop: &Shop, browser: &Browser, role: (&str, &str)) {
     for (route, needed, fields) in PAGES {
         let request = format!("{route} {fields}");
-        let (filled, link) = shop.fill(&request.replace("{host}", "other.example")).await;
+        let (filled, link) = shop
+            .fill(&request.replace("{host}", "other.example").replace("namespaces/{name}", "namespaces/orders"))
+            .await;
         let [method, path, fields] = filled.splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{filled}") };
         let fields: Vec<_> = fields.split('&').filter_map(|field| field.split_once('=')).collect();
         let before = shop.history(link.as_deref()).await;

@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, PatternAction, Reply, State};
 
+use crate::ports::coordination::WindowStatus;
+
 /// A namespace with at most this many IDs left can't spare gaps.
 const FEW_IDS: u64 = 1 << 32;
 
@@ -137,6 +139,14 @@ impl Windows {
             self.close_all();
         }
         is_rolled_back
+    }
+
+    /// The window of a namespace, for the leader of `term`.
+    pub(in crate::group) fn status(&self, term: u64, state: &State, name: &NamespaceName) -> WindowStatus {
+        let window = self.open.get(name).filter(|it| self.term == term && !self.must_close && it.next < it.end);
+        let mut status = WindowStatus::default();
+        (status.largest, status.next) = (self.largest_for(state, name), window.map(|window| window.next));
+        status
     }
 
     fn close(&mut self, changes: &BTreeSet<Change>) {

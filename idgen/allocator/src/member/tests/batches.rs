@@ -57,6 +57,7 @@ async fn compact_commands_have_their_own_call_and_an_older_member_gets_one_for_e
             let replies = node.submit_all(vec![take(1), take(2), compact.clone(), compact.clone()]).await;
             assert_eq!(replies.into_iter().flatten().count(), 4);
         }
+        assert_eq!(node.latest_grants(&orders(), 1, false).await.unwrap(), None, "an older member lists no grants");
     };
     tokio::select! {
         () = asking => {}

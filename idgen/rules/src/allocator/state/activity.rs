@@ -42,7 +42,7 @@ impl State {
         let from_ms = self.clock_ms.saturating_sub(MEASURED_MS);
         let latest = self.records.of_namespace(name)?.latest().take(MEASURED_GRANTS);
         let mut recent = RecentGrants { ids: 0, since_ms: self.clock_ms };
-        for (grant, fate) in latest.take_while(|(grant, _)| grant.granted_at_ms >= from_ms) {
+        for (_, grant, fate) in latest.take_while(|(_, grant, _)| grant.granted_at_ms >= from_ms) {
             recent.since_ms = grant.granted_at_ms;
             if let GrantFate::Returned { used_to } = fate {
                 recent.ids += used_to - grant.range.start();

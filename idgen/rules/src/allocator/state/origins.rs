@@ -1,7 +1,8 @@
-//! Finds the origin of an ID in the records of grants.
+//! Reads the records of grants: the origin of an ID, and the latest grants of a namespace.
 
 use super::State;
-use crate::allocator::{GrantRecord, IdOrigin, NamespaceName};
+use super::records::RecordedGrant;
+use crate::allocator::{GrantFate, GrantId, GrantRecord, IdOrigin, NamespaceName};
 
 impl State {
     /// Finds the origin of an ID in a namespace. Returns `None` if there is no such namespace.
@@ -15,12 +16,26 @@ impl State {
             return Some(IdOrigin::NotGranted);
         }
         let records = self.records.of_namespace(name);
-        let Some((grant, recorded, fate)) = records.and_then(|records| records.find(counter)) else {
+        let Some(found) = records.and_then(|records| records.find(counter)) else {
             let before_ms = records.and_then(|records| records.granted_above_at_ms(counter)).unwrap_or(self.clock_ms);
             return Some(IdOrigin::Forgotten { before_ms });
         };
+        Some(IdOrigin::Granted(self.record(found)))
+    }
+
+    /// At most `count` of the grants that [`Self::find_origin`] knows in a namespace, the latest first.
+    pub fn latest_grants(&self, name: &NamespaceName, count: usize, only_live: bool) -> Vec<GrantRecord> {
+        let record = |found| self.record(found);
+        match self.records.of_namespace(name) {
+            None => Vec::new(),
+            Some(records) if only_live => records.latest_live().take(count).map(record).collect(),
+            Some(records) => records.latest().take(count).map(record).collect(),
+        }
+    }
+
+    fn record(&self, (grant, recorded, fate): (GrantId, &RecordedGrant, GrantFate)) -> GrantRecord {
         let label = self.holders.find(recorded.holder).map_or_else(String::new, |holder| holder.label.clone());
         let (range, holder, granted_at_ms) = (recorded.range, recorded.holder, recorded.granted_at_ms);
-        Some(IdOrigin::Granted(GrantRecord { grant, range, holder, label, granted_at_ms, fate }))
+        GrantRecord { grant, range, holder, label, granted_at_ms, fate }
     }
 }

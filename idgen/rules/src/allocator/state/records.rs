@@ -170,8 +170,13 @@ impl NamespaceRecords {
     }
 
     /// The remembered grants, the latest first.
-    pub(super) fn latest(&self) -> impl Iterator<Item = (&RecordedGrant, GrantFate)> {
-        self.by_start.values().rev().filter_map(|&place| self.at(place)).map(|(_, grant, fate)| (grant, fate))
+    pub(super) fn latest(&self) -> impl Iterator<Item = (GrantId, &RecordedGrant, GrantFate)> {
+        self.by_start.values().rev().filter_map(|&place| self.at(place))
+    }
+
+    /// The live grants, the latest first.
+    pub(super) fn latest_live(&self) -> impl Iterator<Item = (GrantId, &RecordedGrant, GrantFate)> {
+        self.live.iter().rev().map(|(&id, grant)| (id, grant, GrantFate::Live))
     }
 
     /// The time of the first remembered grant above a counter. Everything below was granted or skipped by then.

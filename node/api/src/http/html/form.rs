@@ -16,7 +16,7 @@ use super::session::{Session, sign_in_first};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, read_body, wrong_content_type};
 use crate::http::sessions::is_from_own_page;
-use crate::http::state::Api;
+use crate::http::state::IdApi;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 /// Enough for a link with the longest URL, title and tags, with every byte encoded.
@@ -41,13 +41,14 @@ struct Token {
     csrf: String,
 }
 
-impl<T: DeserializeOwned> FromRequest<Arc<Api>> for CheckedForm<T> {
+impl<T: DeserializeOwned, A: AsRef<IdApi> + Send + Sync> FromRequest<Arc<A>> for CheckedForm<T> {
     type Rejection = Response;
 
-    async fn from_request(request: Request, api: &Arc<Api>) -> Result<Self, Response> {
+    async fn from_request(request: Request, state: &Arc<A>) -> Result<Self, Response> {
+        let api = A::as_ref(state);
         let (mut parts, body) = request.into_parts();
         refuse_other_sites(api, &parts.headers).map_err(IntoResponse::into_response)?;
-        let found = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, api).await;
+        let found = <Session as OptionalFromRequestParts<Arc<A>>>::from_request_parts(&mut parts, state).await;
         let Some(session) = found.map_err(IntoResponse::into_response)? else {
             return Err(signed_out(api, &parts, body).await);
         };
@@ -61,21 +62,21 @@ impl<T: DeserializeOwned> FromRequest<Arc<Api>> for CheckedForm<T> {
 
 /// The response to a form that was submitted without a session: a page that keeps the entered values if possible, or
 /// else a redirect to the sign-in page.
-pub async fn signed_out(api: &Api, request: &Parts, body: Body) -> Response {
+pub async fn signed_out(api: &IdApi, request: &Parts, body: Body) -> Response {
     let fields = read_fields(api, &request.headers, body, LARGEST_FORM).await.unwrap_or_default();
     hold(api, request, &fields, None).unwrap_or_else(|| sign_in_first(api, request))
 }
 
 /// The refusal for a form whose CSRF token doesn't belong to `session`. It keeps the entered values if possible. `None`
 /// if the token matches.
-pub fn refuse_other_session(api: &Api, request: &Parts, fields: &[u8], session: &Session) -> Option<Response> {
+pub fn refuse_other_session(api: &IdApi, request: &Parts, fields: &[u8], session: &Session) -> Option<Response> {
     let problem = check_token(fields, session).err()?;
     Some(hold(api, request, fields, Some(session)).unwrap_or_else(|| problem.into_response()))
 }
 
 /// Refuses cross-site form submissions (CSRF). Requests without `Sec-Fetch-Site` and `Origin` pass: they come from
 /// programs, which other sites can't control.
-pub fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
+pub fn refuse_other_sites(api: &IdApi, headers: &HeaderMap) -> Result<(), Problem> {
     if is_from_own_page(headers, &api.settings.public_url) == Some(false) {
         return Err(Problem::new(
             ProblemKind::ForeignForm,
@@ -98,7 +99,7 @@ pub fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
 }
 
 /// Reads the body of a form, which has at most `limit` bytes.
-pub async fn read_fields(api: &Api, headers: &HeaderMap, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+pub async fn read_fields(api: &IdApi, headers: &HeaderMap, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let media_type = content_type(headers);
     if media_type.as_deref() != Some(FORM) {
         return Err(wrong_content_type(media_type.as_deref(), "the form as application/x-www-form-urlencoded"));

@@ -12,7 +12,7 @@ use url::form_urlencoded;
 use super::layout::{Layout, Section, page};
 use super::session::Session;
 use crate::http::sessions::is_from_own_page;
-use crate::http::state::Api;
+use crate::http::state::IdApi;
 
 /// More fields than any form has. The limit prevents amplification, because each field is echoed with HTML around it.
 const MAX_FIELDS: usize = 500;
@@ -35,7 +35,7 @@ struct HeldForm {
 
 /// Renders a page from which the form's `fields` can be submitted again. `session` is the browser's new session, if
 /// any. `None` if the form wasn't opened in a session, or can't be kept.
-pub fn hold(api: &Api, request: &Parts, fields: &[u8], session: Option<&Session>) -> Option<Response> {
+pub fn hold(api: &IdApi, request: &Parts, fields: &[u8], session: Option<&Session>) -> Option<Response> {
     let mut fields: Vec<_> = form_urlencoded::parse(fields)
         .take(MAX_FIELDS + 1)
         .map(|(name, value)| (name.into_owned(), value.into_owned()))

@@ -53,11 +53,14 @@ pub enum Section {
 
 /// What `base.html` shows around the content. Each template that extends it has a field `layout` of this type.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each shows another part")]
 pub struct Layout {
     /// The name and look of the site.
     pub brand: Arc<Brand>,
     /// What all addresses of own pages begin with: the path of the public URL, such as `/s`, or nothing.
     pub base: String,
+    /// False on a node that serves only IDs. It has no teams, and only the pages "IDs" and "Cluster".
+    pub has_links: bool,
     /// The current part of the site.
     pub(crate) section: Section,
     /// The name of the person or the API key that has signed in.
@@ -115,12 +118,13 @@ impl Layout {
         Self {
             brand: Arc::clone(&api.settings.brand),
             base: api.settings.base_path().to_owned(),
+            has_links: api.has_links(),
             section,
             signed_in: session.map(|session| session.identity.name.to_string()),
             team: session.map_or_else(String::new, |session| session.identity.team_name.to_string()),
             other_teams: session.map_or_else(Vec::new, other_teams),
             is_person: session.is_some_and(|session| session.person.is_some()),
-            manages_team: session.is_some_and(|session| session.permit::<ManageTeam>().is_ok()),
+            manages_team: api.has_links() && session.is_some_and(|session| session.permit::<ManageTeam>().is_ok()),
             csrf: session.map_or_else(String::new, |session| session.csrf.clone()),
             is_admin: scopes.allow(Scope::Admin),
             scopes,
@@ -145,7 +149,7 @@ impl Layout {
     /// Whether the page header shows the team's name. It doesn't if the signed-in API key has the same name as its
     /// team, as the admin key does.
     pub fn shows_team(&self) -> bool {
-        self.is_person || self.signed_in.as_ref() != Some(&self.team)
+        self.has_links && (self.is_person || self.signed_in.as_ref() != Some(&self.team))
     }
 
     /// The pages that a visitor who has signed in can open.
@@ -159,8 +163,10 @@ impl Layout {
             ("Cluster", "/ui/cluster", Section::Cluster, Scope::Admin),
             ("Abuse", "/ui/abuse", Section::Abuse, Scope::Admin),
         ];
-        let allowed = all.into_iter().filter(|(_, _, section, scope)| {
-            if *section == Section::People { self.manages_team } else { self.scopes.allow(*scope) }
+        let allowed = all.into_iter().filter(|(_, _, section, scope)| match section {
+            Section::People => self.manages_team,
+            Section::Ids | Section::Cluster => self.scopes.allow(*scope),
+            _ => self.has_links && self.scopes.allow(*scope),
         });
         allowed.map(|(title, path, section, _)| MenuItem { title, path, is_current: section == self.section }).collect()
     }

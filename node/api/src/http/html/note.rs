@@ -42,7 +42,7 @@ impl Note {
     /// Redirects to `path`, with this note in a cookie that only this session can open.
     pub fn send_to(&self, api: &IdApi, session: &Session, path: &str) -> Response {
         let content = to_bytes(&(now(api).plus(LIFETIME), &session.csrf, self));
-        let sealed = api.sessions.as_ref().map(|sessions| sessions.notes.seal(content)).unwrap_or_default();
+        let sealed = api.sessions.notes.seal(content);
         let to = Redirect::to(&format!("{}{path}", api.settings.base_path()));
         ([(header::SET_COOKIE, cookie(api, COOKIE, &sealed, path, LIFETIME.as_secs()))], to).into_response()
     }
@@ -59,7 +59,7 @@ impl<S: Send + Sync> FromRequestParts<S> for SealedNote {
 impl SealedNote {
     /// The note, if it is for this session and isn't too old.
     pub fn open(&self, api: &IdApi, session: &Session) -> Option<Note> {
-        let content = api.sessions.as_ref()?.notes.open(self.0.as_ref()?)?;
+        let content = api.sessions.notes.open(self.0.as_ref()?)?;
         let (end, csrf, note): (UnixMs, String, Note) = postcard::from_bytes(&content).ok()?;
         (now(api) < end && csrf == session.csrf).then_some(note)
     }

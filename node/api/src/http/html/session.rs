@@ -17,7 +17,7 @@ use url::form_urlencoded::byte_serialize;
 use crate::http::error::Problem;
 use crate::http::extract::find_session;
 use crate::http::sessions::Ticket;
-use crate::http::state::Api;
+use crate::http::state::IdApi;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.
 #[derive(Clone, Debug)]
@@ -60,11 +60,13 @@ impl KnownSession {
     }
 }
 
-impl OptionalFromRequestParts<Arc<Api>> for Session {
+impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Session {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Option<Self>, Problem> {
-        let Some((Checked { identity, person }, ticket)) = find_session(parts, api).await? else { return Ok(None) };
+    async fn from_request_parts(parts: &mut Parts, api: &Arc<A>) -> Result<Option<Self>, Problem> {
+        let Some((Checked { identity, person }, ticket)) = find_session(parts, A::as_ref(api)).await? else {
+            return Ok(None);
+        };
         let Ticket { credential, end, csrf } = ticket;
         let session = Self { identity, person, credential, end, csrf };
         if let Some(KnownSession(known)) = parts.extensions.get() {
@@ -74,18 +76,18 @@ impl OptionalFromRequestParts<Arc<Api>> for Session {
     }
 }
 
-impl FromRequestParts<Arc<Api>> for Session {
+impl<A: AsRef<IdApi> + Send + Sync> FromRequestParts<Arc<A>> for Session {
     type Rejection = Response;
 
-    async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Response> {
-        let found = <Self as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await;
-        found.map_err(IntoResponse::into_response)?.ok_or_else(|| sign_in_first(api, parts))
+    async fn from_request_parts(parts: &mut Parts, api: &Arc<A>) -> Result<Self, Response> {
+        let found = <Self as OptionalFromRequestParts<Arc<A>>>::from_request_parts(parts, api).await;
+        found.map_err(IntoResponse::into_response)?.ok_or_else(|| sign_in_first(A::as_ref(api), parts))
     }
 }
 
 /// Redirects to the sign-in page, which returns to the requested URL afterwards. If a form was submitted, the sign-in
 /// page says that nothing was saved.
-pub fn sign_in_first(api: &Api, request: &Parts) -> Response {
+pub fn sign_in_first(api: &IdApi, request: &Parts) -> Response {
     let page = request.uri.path_and_query().map_or("/", PathAndQuery::as_str);
     let next: String = byte_serialize(page.as_bytes()).collect();
     let unsaved = if request.method.is_safe() { "" } else { "&unsaved=yes" };

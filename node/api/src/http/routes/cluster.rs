@@ -48,6 +48,9 @@ pub(crate) struct ClusterResponse {
     time_ahead_ms: u64,
     /// The error of the test commit that this request made, if it failed despite a leader. Nodes then get no new IDs.
     commit_error: Option<String>,
+    /// The most IDs of an ordered namespace that the allocator `node_id` commits in advance while it leads. 0 means that
+    /// windows are off. Null if that allocator is too old to say.
+    ordered_window: Option<u64>,
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
 }
@@ -154,6 +157,7 @@ impl ClusterResponse {
             audit_violations: status.audit_violations,
             time_ahead_ms: condition.time_ahead_ms,
             commit_error: condition.commit_error.clone(),
+            ordered_window: condition.ordered_window,
             namespaces: status
                 .namespaces
                 .into_iter()

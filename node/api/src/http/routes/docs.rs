@@ -12,6 +12,8 @@ use utoipa_swagger_ui::{Config, serve};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
 
+/// The OpenAPI document with only the routes that work without a database.
+pub(crate) const IDS_ONLY: &str = "/docs/ids.json";
 /// Swagger UI stores API keys, so no other site may frame it.
 const PROTECTION: [(HeaderName, &str); 2] =
     [(header::CONTENT_SECURITY_POLICY, "frame-ancestors 'none'"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
@@ -27,15 +29,14 @@ pub(crate) async fn file(
     path: Result<Path<String>, PathRejection>,
 ) -> Result<impl IntoResponse, Problem> {
     let path = path.map_or_else(|_| String::new(), |path| path.0);
-    let document = format!("{}/openapi.json", api.settings.base_path());
+    let document = format!("{}{}", api.settings.base_path(), if api.has_links() { "/openapi.json" } else { IDS_ONLY });
     let config = Config::new([document]).persist_authorization(true).try_it_out_enabled(true);
     let file = serve(&path, Arc::new(config)).map_err(|error| {
         let source = std::io::Error::other(error.to_string());
         Problem::new(ProblemKind::Internal, "the documentation can't be shown").caused_by(source)
     })?;
     let file = file.ok_or_else(|| Problem::new(ProblemKind::NotFound, "the documentation has no such page"))?;
-    // Add a link back to the front page, unless the node serves only IDs and so has no front page.
-    let is_page = file.content_type.starts_with("text/html") && api.sessions.is_some();
+    let is_page = file.content_type.starts_with("text/html");
     let content = if is_page { with_way_back(&api, &file.bytes).into_bytes().into() } else { file.bytes };
     Ok((PROTECTION, [(header::CONTENT_TYPE, file.content_type)], content))
 }

@@ -3,6 +3,7 @@
 pub(crate) mod audit;
 pub(crate) mod counters;
 pub(crate) mod decode;
+pub(crate) mod grants;
 pub(crate) mod next;
 
 use std::sync::Arc;

@@ -25,8 +25,12 @@ pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
         format!("leader   {leader} (term {}), as node {} knows it", cluster.term, cluster.node_id),
         format!("log      {}, applied {}", number(cluster.last_log_index), number(cluster.last_applied_index)),
         format!("workers  {} with a lease", cluster.worker_leases),
-        String::new(),
     ];
+    lines.extend(cluster.ordered_window.map(|largest| match largest {
+        0 => "windows  off: each request for ordered IDs waits for a commit".to_owned(),
+        _ => format!("windows  up to {largest} ordered IDs"),
+    }));
+    lines.push(String::new());
     lines.extend(members(cluster).lines());
     lines.push(String::new());
     lines.extend(namespaces(&cluster.namespaces).lines());

@@ -21,6 +21,7 @@ pub(super) struct Cluster {
     #[serde(default)]
     pub(super) time_ahead_ms: u64,
     pub(super) commit_error: Option<String>,
+    pub(super) ordered_window: Option<u64>,
     pub(super) namespaces: Vec<Namespace>,
 }
 
@@ -87,6 +88,7 @@ impl From<(ClusterStatus, Condition)> for Cluster {
             audit_violations: status.audit_violations,
             time_ahead_ms: condition.time_ahead_ms,
             commit_error: condition.commit_error.clone(),
+            ordered_window: condition.ordered_window,
             namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
         }
     }

@@ -6,12 +6,12 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::{GrantFate, GrantRecord, NamespaceName};
+use stint_idgen::allocator::{GrantFate, NamespaceName};
 use stint_idgen::base62;
 use stint_idgen::snowflake::{SEQUENCE_BITS, Snowflake, WORKER_BITS};
 use stint_model::domain::permit::UseIds;
 use stint_model::domain::timestamp::UnixMs;
-use stint_service::decode_ids::{DecodeError, DecodedId, IdState, Trace};
+use stint_service::decode_ids::{Block, DecodeError, DecodedId, IdState, Trace};
 use utoipa::{IntoParams, ToSchema};
 
 use super::RangeBody;
@@ -107,7 +107,7 @@ enum IdStatus {
 
 /// A block of IDs that was granted to a node.
 #[derive(Debug, Serialize, ToSchema)]
-struct GrantBody {
+pub(super) struct GrantBody {
     /// The number of the grant. Later grants have higher numbers.
     number: u64,
     #[serde(flatten)]
@@ -120,6 +120,9 @@ struct GrantBody {
     granted_at: String,
     /// The state of the block.
     fate: Fate,
+    /// For a returned block: how many of its IDs were issued. They are the lowest ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    used: Option<u64>,
 }
 
 /// The state of a block:
@@ -166,7 +169,7 @@ impl DecodedIdResponse {
                     IdState::Unused => IdStatus::Unused,
                     IdState::Lost => IdStatus::Lost,
                 };
-                Self { status: Some(status), grant: Some(GrantBody::new(grant, run.into())), ..body }
+                Self { status: Some(status), grant: Some(GrantBody::new(Block { grant, run })), ..body }
             }
             Trace::Forgotten { before_ms } => {
                 Self { status: Some(IdStatus::Forgotten), before: Some(moment(before_ms)), ..body }
@@ -177,10 +180,12 @@ impl DecodedIdResponse {
 }
 
 impl GrantBody {
-    fn new(grant: GrantRecord, range: RangeBody) -> Self {
+    pub(super) fn new(block: Block) -> Self {
+        let (used, Block { grant, run }) = (block.used(), block);
         Self {
             number: grant.grant.0,
-            range,
+            range: run.into(),
+            used,
             holder: format!("{:032x}", grant.holder.0),
             label: grant.label,
             granted_at: moment(grant.granted_at_ms),

@@ -1,0 +1,219 @@
+//! The latest blocks of a namespace, as a picture with a lane for each node, and as a table.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::try_join;
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::{number, span};
+use stint_api::http::state::IdApi;
+use stint_idgen::allocator::GrantFate;
+use stint_model::domain::identity::Identity;
+use stint_model::ports::coordination::NamespaceReport;
+use stint_service::decode_ids::{Block, DecodeError};
+
+use super::visit::unless_silent;
+
+/// The page shows this many of the latest blocks, and as many live ones: a quiet node holds its block for long.
+const SHOWN: usize = 20;
+/// The width that stands for IDs between two blocks, in the units of [`width`].
+const GAP: u32 = 3;
+
+/// What the page shows of a namespace's blocks.
+pub(super) enum Blocks {
+    /// Nothing, because the namespace is ordered or unknown.
+    None,
+    /// Why there is no picture.
+    Missing(&'static str),
+    Shown(Picture),
+}
+
+pub(super) struct Picture {
+    /// The blocks, the lowest first.
+    pub(super) pieces: Vec<Piece>,
+    pub(super) lanes: Vec<Lane>,
+    /// Whether nodes hold older blocks too.
+    pub(super) omits_live: bool,
+}
+
+/// The blocks of one node.
+pub(super) struct Lane {
+    pub(super) node: String,
+    /// Whether the node has made this page.
+    pub(super) is_own: bool,
+    /// The node's latest live blocks in words.
+    pub(super) holds: String,
+}
+
+/// A block in the picture and in the table.
+pub(super) struct Piece {
+    pub(super) node: String,
+    pub(super) first: String,
+    pub(super) last: String,
+    pub(super) count: String,
+    pub(super) mark: Mark,
+    /// How many IDs of a returned block were issued.
+    pub(super) used: Option<String>,
+    pub(super) age: Option<String>,
+    /// The left edge and the width, in percent of the lane.
+    pub(super) x: f64,
+    pub(super) width: f64,
+}
+
+/// What became of a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mark {
+    Live,
+    Used,
+    Returned,
+    Lost,
+}
+
+impl Mark {
+    pub(super) const ALL: [Self; 4] = [Self::Live, Self::Used, Self::Returned, Self::Lost];
+
+    fn of(block: &Block) -> Self {
+        match block.grant.fate {
+            GrantFate::Live => Self::Live,
+            GrantFate::Returned { used_to } if used_to == block.grant.range.end() => Self::Used,
+            GrantFate::Returned { .. } => Self::Returned,
+            GrantFate::Lost => Self::Lost,
+        }
+    }
+
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Live => "Live",
+            Self::Used => "Used",
+            Self::Returned => "Returned",
+            Self::Lost => "Lost",
+        }
+    }
+}
+
+impl Blocks {
+    /// `own` is this node's name in the allocators' records.
+    pub(super) async fn read(
+        api: &IdApi,
+        sender: &Identity,
+        namespace: &NamespaceReport,
+        own: Option<&str>,
+    ) -> Result<Self, Problem> {
+        if namespace.status.ordered {
+            return Ok(Self::None);
+        }
+        let read = |count, only_live| api.decode.latest_blocks(sender, namespace, count, only_live);
+        let lists = match try_join(read(SHOWN, false), read(SHOWN + 1, true)).await {
+            Err(DecodeError::HiddenBlocks(_)) => return Ok(Self::Missing("Only admins see this namespace’s blocks.")),
+            lists => unless_silent(lists)?,
+        };
+        Ok(match lists {
+            None => Self::Missing("The allocators don’t answer."),
+            Some((None, _) | (_, None)) => Self::Missing("The allocators list blocks once they are upgraded."),
+            Some((Some(latest), Some(live))) if !latest.is_empty() => {
+                Self::Shown(Picture::new(latest, live, own, api.clock.unix_ms()))
+            }
+            _ if namespace.status.totals.granted == 0 => {
+                Self::Missing("No node has a block yet. A node reserves one when it is first asked for an ID.")
+            }
+            _ => Self::Missing("No node holds a block, and no earlier one is on record."),
+        })
+    }
+}
+
+impl Picture {
+    fn new(latest: Vec<Block>, live: Vec<Block>, own: Option<&str>, now_ms: u64) -> Self {
+        let omits_live = live.len() > SHOWN;
+        let blocks = live.into_iter().take(SHOWN).chain(latest).map(|block| (block.run.first(), block));
+        let (mut placed, mut right, mut end) = (Vec::new(), 0, None);
+        for (first, block) in blocks.collect::<BTreeMap<_, _>>() {
+            let left = right + if end.is_some_and(|end| end != first) { GAP } else { 0 };
+            (right, end) = (left + width(&block), Some(block.run.end()));
+            placed.push((left, block));
+        }
+        let pieces: Vec<_> = placed.iter().map(|(left, block)| Piece::new(block, *left, right, now_ms)).collect();
+        let mut held = BTreeMap::<&str, Vec<&Piece>>::new();
+        for piece in &pieces {
+            held.entry(&piece.node).or_default().extend((piece.mark == Mark::Live).then_some(piece));
+        }
+        let lanes = held.into_iter().map(|(node, live)| Lane::new(node, own == Some(node), &live)).collect();
+        Self { pieces, lanes, omits_live }
+    }
+}
+
+/// A block's width grows with the digits of its size, so that 1,000 IDs are visible beside a billion.
+fn width(block: &Block) -> u32 {
+    3 + block.run.count().ilog10()
+}
+
+impl Piece {
+    fn new(block: &Block, left: u32, lane_width: u32, now_ms: u64) -> Self {
+        let (Block { grant, run }, mark) = (block, Mark::of(block));
+        let percent = |units| 100.0 * f64::from(units) / f64::from(lane_width);
+        // Very old records have no time.
+        let age_ms = (grant.granted_at_ms > 0).then(|| now_ms.saturating_sub(grant.granted_at_ms));
+        Self {
+            node: if grant.label.is_empty() { "A node that is gone".to_owned() } else { grant.label.clone() },
+            first: number(run.first()),
+            last: number(run.end() - run.step()),
+            count: number(run.count()),
+            mark,
+            used: block.used().filter(|_| mark == Mark::Returned).map(number),
+            age: age_ms.map(Duration::from_millis).map(span),
+            x: percent(left),
+            // A slit keeps neighbours apart.
+            width: percent(width(block)) - percent(1).min(0.6),
+        }
+    }
+}
+
+impl Lane {
+    fn new(node: &str, is_own: bool, live: &[&Piece]) -> Self {
+        let range = |piece: &Piece| format!("{}–{}", piece.first, piece.last);
+        let holds = match live {
+            [] => String::new(),
+            [only] => format!("holds {}", range(only)),
+            [one, other] => format!("holds {} and {}", range(one), range(other)),
+            [earlier @ .., last] => format!("holds {} and {} earlier blocks", range(last), earlier.len()),
+        };
+        Self { node: node.to_owned(), is_own, holds }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stint_idgen::IdRange;
+    use stint_idgen::allocator::{GrantId, GrantRecord, HolderId};
+    use stint_model::ports::id_source::IdRun;
+
+    use super::*;
+
+    fn block(label: &str, first: u64, count: u64, fate: GrantFate) -> Block {
+        let (range, label) = (IdRange::new(first, first + count).unwrap(), label.to_owned());
+        let grant = GrantRecord { grant: GrantId(first), range, holder: HolderId(1), label, granted_at_ms: 0, fate };
+        Block { grant, run: IdRun::new(first, count, 1) }
+    }
+
+    #[test]
+    fn an_old_block_of_a_thousand_is_visible_beside_blocks_of_a_billion() {
+        let latest = (1..=20).rev().map(|at| block("busy", at * 1_000_000_000, 1_000_000_000, GrantFate::Lost));
+        let picture = Picture::new(latest.collect(), vec![block("quiet", 1, 1_000, GrantFate::Live)], None, 0);
+        let [small, large, .., last] = &picture.pieces[..] else { panic!("too few pieces") };
+        assert!(small.width > 2.0 && small.width < large.width && last.x + last.width <= 100.0);
+        assert!(picture.pieces.windows(2).all(|pair| pair[0].x + pair[0].width < pair[1].x));
+        assert_eq!(picture.lanes[1].holds, "holds 1–1,000");
+    }
+
+    #[test]
+    fn each_block_has_one_mark() {
+        let returned = |used_to| GrantFate::Returned { used_to };
+        let live = block("a", 1, 10, GrantFate::Live);
+        let ended =
+            [block("", 31, 10, GrantFate::Lost), block("b", 21, 10, returned(24)), block("a", 11, 10, returned(21))];
+        let picture = Picture::new(ended.into_iter().chain([live.clone()]).collect(), vec![live], Some("b"), 0);
+        assert_eq!(picture.pieces.iter().map(|piece| piece.mark).collect::<Vec<_>>(), Mark::ALL);
+        assert_eq!(picture.pieces[2].used.as_deref(), Some("3"));
+        let lanes: Vec<_> = picture.lanes.iter().map(|lane| (&*lane.node, lane.is_own)).collect();
+        assert_eq!(lanes, [("A node that is gone", false), ("a", false), ("b", true)]);
+    }
+}

@@ -1,0 +1,115 @@
+//! A namespace's position, accounts and settings, in plain words.
+//!
+//! The floor is never called "the next ID": nodes and the leader's window still issue IDs below it.
+
+use stint_api::http::html::format::number;
+use stint_idgen::allocator::{NamespaceTotals, Shape};
+use stint_model::ports::coordination::{NamespaceReport, WindowStatus};
+use stint_service::decode_ids::hides_counters;
+use stint_service::namespaces::{INT53_LIMIT, Order, Rest};
+
+use super::kinds;
+
+pub(super) struct Facts {
+    /// What the IDs are like.
+    pub(super) about: &'static str,
+    pub(super) is_paused: bool,
+    pub(super) is_used_up: bool,
+    /// How far the namespace has got.
+    pub(super) position: String,
+    /// Whether an ordered namespace has a window, and what is in it.
+    pub(super) window: Option<String>,
+    /// The name, the meaning and the number of IDs of each account.
+    pub(super) accounts: Vec<(&'static str, &'static str, String)>,
+    pub(super) settings: Vec<(&'static str, String)>,
+}
+
+impl Facts {
+    pub(super) fn new(namespace: &NamespaceReport, now_ms: u64) -> Self {
+        let (rest, status) = (Rest::of(namespace, now_ms), &namespace.status);
+        let in_window = namespace.window.and_then(|window| status.spec.id(window.next?));
+        let floor = kinds::id_text(namespace.shape.as_ref(), rest.floor);
+        let position = match (status.ordered, hides_counters(namespace)) {
+            (true, _) if status.totals.granted == 0 => format!("No ID was issued yet. They begin at {floor} or above."),
+            (true, _) => format!("All IDs so far are below {}.", in_window.map_or(floor, number)),
+            (false, _) if rest.left == 0 => "Nodes get no more blocks.".to_owned(),
+            (false, true) => format!("New blocks begin at the counter {floor}."),
+            (false, false) => format!("New blocks begin at {floor}."),
+        };
+        Self {
+            about: about(namespace),
+            is_paused: namespace.paused,
+            is_used_up: rest.left == 0,
+            position,
+            window: status.ordered.then(|| window(namespace, rest.floor)),
+            accounts: accounts(namespace, rest.left),
+            settings: settings(namespace),
+        }
+    }
+}
+
+fn about(namespace: &NamespaceReport) -> &'static str {
+    match (&namespace.shape, Order::of(namespace)) {
+        _ if namespace.status.name.is_links() => "Nodes turn these counters into the codes of short links.",
+        (Some(Shape::Scrambled { .. }), _) => "Nodes scramble these counters, so the IDs reveal no count or order.",
+        (Some(Shape::Periodic(_)), _) => "Each ID is the date and a counter, which rises in the order of the requests.",
+        (None, Order::None) => "Each node issues IDs from blocks of its own. They are unique, but not in order.",
+        (None, Order::Ordered) => "IDs rise in the order of the requests, on all nodes.",
+        (None, Order::Compact) => "IDs rise in the order of the requests, and don’t jump after a restart.",
+    }
+}
+
+fn window(namespace: &NamespaceReport, floor: u64) -> String {
+    match namespace.window {
+        None => "The leader hasn’t confirmed this position, nor said whether there is a window.".to_owned(),
+        Some(WindowStatus { largest: 0, .. }) => "There is no window: each request waits for a commit.".to_owned(),
+        Some(WindowStatus { largest, next, .. }) => format!(
+            "The leader has a window of up to {} IDs, which it commits in advance. IDs in the window now: {}. A new \
+             leader would continue at {}.",
+            number(largest),
+            number(next.map_or(0, |next| namespace.status.floor.saturating_sub(next))),
+            number(floor)
+        ),
+    }
+}
+
+fn accounts(namespace: &NamespaceReport, left: u64) -> Vec<(&'static str, &'static str, String)> {
+    let NamespaceTotals { granted, live, used, returned, lost } = namespace.status.totals;
+    let mut accounts = if namespace.status.ordered {
+        let has_no_window = namespace.window.is_some_and(|window| window.largest == 0);
+        let meaning = if has_no_window { "committed for requests" } else { "committed for requests and windows" };
+        vec![("Granted", meaning, number(granted))]
+    } else {
+        vec![
+            ("Live", "in blocks that nodes hold, issued or not", number(live)),
+            ("Used", "reported as issued", number(used)),
+            ("Returned", "unused, and never issued", number(returned)),
+            ("Lost", "of nodes that were silent for a week", number(lost)),
+            ("Granted", "all four together", number(granted)),
+        ]
+    };
+    let period = namespace.shape.as_ref().and_then(kinds::current_period);
+    accounts.push(("Left", period.unwrap_or("can still be granted"), kinds::ids_left(left)));
+    accounts
+}
+
+fn settings(namespace: &NamespaceReport) -> Vec<(&'static str, String)> {
+    let (spec, shape) = (&namespace.status.spec, namespace.shape.as_ref());
+    let mut settings = vec![("Kind", kinds::describe(shape, Order::of(namespace)))];
+    settings.extend(namespace.pattern.as_ref().map(|prefix| ("Pattern", format!("{prefix}*"))));
+    settings.extend(shape.and_then(Shape::periodic).map(|it| ("Counter", format!("{} digits", it.digits))));
+    if shape.is_none() && !namespace.status.name.is_links() {
+        settings.extend(spec.id(spec.start).map(|first| ("Lowest ID", number(first))));
+        let fits = if spec.limit <= INT53_LIMIT { ", which JavaScript can represent" } else { "" };
+        settings.push(("No ID above", format!("{}{fits}", number(spec.limit - 1))));
+    }
+    if spec.stride > 1 {
+        settings.push(("Step", format!("{}, with the remainder {}", number(spec.stride), number(spec.remainder()))));
+    }
+    if !namespace.status.ordered {
+        settings.push(("Largest block", number(spec.max_block)));
+    }
+    settings
+        .push(("Limit", spec.quota.map_or_else(|| "none".to_owned(), |quota| format!("{} in total", number(quota)))));
+    settings
+}

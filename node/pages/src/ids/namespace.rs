@@ -1,0 +1,124 @@
+//! `/ui/ids/namespaces/{name}`: which node holds which IDs of a namespace, its accounts, and how to use it.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use axum::response::Response;
+use stint_api::diagnosis::headroom;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::Query;
+use stint_api::http::html::form::CheckedForm;
+use stint_api::http::html::format::time;
+use stint_api::http::html::layout::{Layout, Section};
+use stint_api::http::html::session::Session;
+use stint_api::http::state::IdApi;
+use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::cluster::Contact;
+use stint_service::decode_ids::hides_counters;
+
+use super::blocks::{Blocks, Mark};
+use super::facts::Facts;
+use super::picker::Picker;
+use super::requests::Wanted;
+use super::snippets::{Snippet, snippets};
+use super::visit::{Visit, unless_silent};
+use super::{PageQuery, go};
+
+#[derive(Template)]
+#[template(path = "namespace.html")]
+#[expect(clippy::struct_excessive_bools, reason = "each shows another part")]
+struct NamespacePage<'a> {
+    layout: Layout,
+    name: &'a NamespaceName,
+    path: String,
+    /// `None` if no allocator has answered.
+    facts: Option<Facts>,
+    blocks: Blocks,
+    /// Whether this node gets no new IDs from the allocators.
+    is_cut_off: bool,
+    /// How long the IDs that this node has reserved last.
+    reserved: Option<String>,
+    /// Whether the page shows counters, from which the IDs are computed.
+    has_counters: bool,
+    may_look_up: bool,
+    /// Always false: the forms name no other namespace.
+    has_patterns: bool,
+    drawable: Picker<'a>,
+    known: Picker<'a>,
+    snippets: Vec<Snippet>,
+    visit: &'a Visit,
+    time: String,
+}
+
+pub(super) fn path(name: &NamespaceName) -> String {
+    format!("/ui/ids/namespaces/{name}")
+}
+
+pub(super) async fn show(
+    State(api): State<Arc<IdApi>>,
+    session: Session,
+    name: Result<Path<NamespaceName>, PathRejection>,
+    headers: HeaderMap,
+    Query(query): Query<PageQuery>,
+) -> Result<Response, Problem> {
+    let (sender, Path(name)) = (session.permit()?, name.map_err(|_| no_such_name())?);
+    if name.is_snowflake() {
+        return Ok(go(&api, "/ui/ids/pools"));
+    }
+    let visit = Visit::look_up(&api, &sender, name.to_string(), query.id).await?;
+    render(&api, &session, &name, &headers, &visit).await
+}
+
+pub(super) async fn draw(
+    State(api): State<Arc<IdApi>>,
+    name: Result<Path<NamespaceName>, PathRejection>,
+    headers: HeaderMap,
+    CheckedForm { session, form }: CheckedForm<Wanted>,
+) -> Result<Response, Problem> {
+    let (sender, Path(name)) = (session.permit()?, name.map_err(|_| no_such_name())?);
+    let visit = Visit::draw(&api, &sender, Wanted { namespace: name.to_string(), ..form }).await?;
+    render(&api, &session, &name, &headers, &visit).await
+}
+
+fn no_such_name() -> Problem {
+    Problem::new(ProblemKind::NamespaceNotFound, "no namespace can have this name")
+}
+
+async fn render(
+    api: &IdApi,
+    session: &Session,
+    name: &NamespaceName,
+    headers: &HeaderMap,
+    visit: &Visit,
+) -> Result<Response, Problem> {
+    let layout = Layout::new(api, Some(session), Section::Ids);
+    let report = unless_silent(api.namespaces.get(&session.identity, name).await)?;
+    let (node, now_ms) = (api.cluster.known(), api.clock.unix_ms());
+    let blocks = match &report {
+        Some(report) => Blocks::read(api, &session.identity, report, node.node.as_deref()).await?,
+        None => Blocks::None,
+    };
+    let has_counters = report.as_ref().map_or(name.is_links(), hides_counters);
+    let reserved = node.reserved.iter().find(|it| it.from_allocators && it.namespace == *name && !it.lasts.is_zero());
+    Ok(visit.answer(&NamespacePage {
+        name,
+        path: path(name),
+        facts: report.map(|report| Facts::new(&report, now_ms)),
+        blocks,
+        is_cut_off: node.contact != Some(Contact::Works),
+        reserved: reserved.map(|reserved| headroom(reserved.lasts)),
+        has_counters,
+        may_look_up: (layout.is_admin || !has_counters) && (layout.has_links || !name.is_links()),
+        has_patterns: false,
+        drawable: Picker::only(name.as_str()),
+        known: Picker::only(name.as_str()),
+        snippets: snippets(&api.settings, headers, name),
+        visit,
+        time: time(UnixMs::from_clock(now_ms)),
+        layout,
+    }))
+}

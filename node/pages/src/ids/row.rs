@@ -1,0 +1,136 @@
+//! A namespace in the list: its kind, how far it has got, and how long it lasts.
+
+use std::time::Duration;
+
+use stint_api::http::html::format::{rounded, span};
+use stint_idgen::allocator::Shape;
+use stint_service::namespaces::Supply;
+
+use super::kinds;
+
+/// A namespace that will run out of IDs within this time is highlighted.
+const SOON: Duration = Duration::from_hours(7 * 24);
+const CENTURY: Duration = Duration::from_hours(100 * 365 * 24);
+
+/// A namespace in the table.
+pub(super) struct Row {
+    pub(super) name: String,
+    /// What the namespace is, such as "scrambled, 6 digits".
+    pub(super) kind: String,
+    pub(super) granted: String,
+    /// A number above all granted IDs, unless their count says as much.
+    pub(super) below: Option<String>,
+    pub(super) left: String,
+    /// The period to which `left` belongs, such as "today".
+    pub(super) period: Option<&'static str>,
+    pub(super) quota: Option<String>,
+    /// How much of the range or quota is used, in percent.
+    pub(super) used: f64,
+    pub(super) is_nearly_used: bool,
+    pub(super) is_paused: bool,
+    pub(super) lasts: String,
+    /// If the current period has no IDs left: when the next period begins, such as "starts again tomorrow".
+    pub(super) restart: Option<&'static str>,
+    pub(super) rate: Option<String>,
+    pub(super) ends_soon: bool,
+}
+
+impl Row {
+    pub(super) fn new(supply: &Supply) -> Self {
+        let restart = supply.shape.as_ref().filter(|_| supply.is_period_full).and_then(kinds::restart);
+        let lasts = match supply.lasts {
+            _ if restart.is_some() => "Full".to_owned(),
+            None => "–".to_owned(),
+            Some(lasts) if lasts.is_zero() => "Used up".to_owned(),
+            Some(lasts) if lasts >= CENTURY => "Centuries".to_owned(),
+            Some(lasts) => span(lasts),
+        };
+        let rate = supply.per_day.map(|per_day| match per_day / 24 {
+            0 => format!("{per_day} a day"),
+            per_hour => format!("{} an hour", rounded(per_hour)),
+        });
+        let has_counters = supply.name.is_links() || matches!(supply.shape, Some(Shape::Scrambled { .. }));
+        Self {
+            name: supply.name.to_string(),
+            granted: if supply.granted == 0 { "None yet".to_owned() } else { rounded(supply.granted) },
+            below: (!has_counters && supply.granted > 0 && supply.floor > supply.granted + 1)
+                .then(|| kinds::id_text(supply.shape.as_ref(), supply.floor)),
+            left: kinds::ids_left(supply.left),
+            kind: if supply.name.is_links() {
+                "for short links".to_owned()
+            } else {
+                kinds::describe(supply.shape.as_ref(), supply.order)
+            },
+            period: supply.shape.as_ref().and_then(kinds::current_period),
+            quota: supply.quota.map(rounded),
+            used: supply.used_percent,
+            is_nearly_used: supply.is_nearly_used(),
+            is_paused: supply.is_paused,
+            lasts,
+            restart,
+            rate,
+            ends_soon: supply.lasts.is_some_and(|lasts| lasts < SOON),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stint_idgen::allocator::{PeriodUnit, Periodic};
+    use stint_service::namespaces::Order;
+
+    use super::*;
+
+    fn supply() -> Supply {
+        Supply {
+            is_paused: false,
+            shape: None,
+            order: Order::None,
+            granted: 938_760,
+            floor: 938_761,
+            pattern: None,
+            name: "invoices".parse().unwrap(),
+            quota: Some(1_000_000),
+            used_percent: 93.0,
+            left: 61_240,
+            is_period_full: false,
+            per_day: Some(51_600),
+            lasts: Some(Duration::from_hours(28)),
+        }
+    }
+
+    #[test]
+    fn a_namespace_that_ends_soon_is_marked() {
+        let row = Row::new(&supply());
+        assert_eq!((&*row.left, row.quota.as_deref(), row.used), ("61,240", Some("1 million"), 93.0));
+        assert_eq!((&*row.lasts, row.rate.as_deref(), row.ends_soon), ("28 hours", Some("2,150 an hour"), true));
+        let empty = Row::new(&Supply { left: 0, lasts: Some(Duration::ZERO), ..supply() });
+        assert_eq!((&*empty.lasts, empty.ends_soon), ("Used up", true));
+    }
+
+    #[test]
+    fn the_position_is_shown_if_the_ids_do_not_count_from_1() {
+        assert_eq!((&*Row::new(&supply()).granted, Row::new(&supply()).below), ("938,760", None));
+        let later = Supply { floor: 5_938_760, ..supply() };
+        assert_eq!(Row::new(&later).below.as_deref(), Some("5,938,760"));
+        assert_eq!(Row::new(&Supply { shape: Some(Shape::Scrambled { digits: 8 }), ..later }).below, None);
+    }
+
+    #[test]
+    fn a_full_day_starts_again_unless_the_quota_is_reached() {
+        let shape = Some(Shape::Periodic(Periodic { unit: PeriodUnit::Day, time_zone: "UTC".to_owned(), digits: 4 }));
+        let empty = Supply { shape, left: 0, lasts: Some(Duration::ZERO), ..supply() };
+        assert_eq!(Row::new(&empty).lasts, "Used up");
+        let full = Row::new(&Supply { is_period_full: true, ..empty });
+        assert_eq!((&*full.lasts, full.restart), ("Full", Some("starts again tomorrow")));
+    }
+
+    #[test]
+    fn without_a_limit_there_is_plenty() {
+        let left = (1 << 63) - 1;
+        let row = Row::new(&Supply { quota: None, left, lasts: Some(Duration::MAX), per_day: Some(5), ..supply() });
+        assert_eq!((&*row.left, &*row.lasts, row.rate.as_deref()), ("Plenty", "Centuries", Some("5 a day")));
+        let unused = Row::new(&Supply { quota: None, left, lasts: None, per_day: None, ..supply() });
+        assert_eq!((&*unused.lasts, unused.rate, unused.ends_soon), ("–", None, false));
+    }
+}

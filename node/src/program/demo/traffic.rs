@@ -1,0 +1,124 @@
+//! Draws IDs through all members at a gentle rate, and checks them.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use stint_api::http::html::format::number;
+use stint_cli::client::SingleIds;
+use tokio::time::{Instant, sleep};
+
+pub(super) const NORMAL: &str = "demo-normal";
+pub(super) const ORDERED: &str = "demo-ordered";
+/// The time between two requests for one namespace to one member.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Default)]
+pub(super) struct Traffic {
+    normal: Mutex<Tally>,
+    ordered: Mutex<Tally>,
+}
+
+/// What has come from one namespace.
+#[derive(Default)]
+struct Tally {
+    /// One bit for each ID, in words of 64.
+    seen: BTreeMap<u64, u64>,
+    highest: u64,
+    count: u64,
+    twice: u64,
+    out_of_order: u64,
+    /// When the first request after the last ID was sent.
+    waits_since: Option<Instant>,
+    longest_pause: Duration,
+}
+
+/// The highest ID that had arrived when a request was sent. Requests that overlap may be answered in any order.
+#[derive(Clone, Copy)]
+struct HighestBefore(u64);
+
+impl Traffic {
+    /// Requests to a member that has ended fail, until it runs again.
+    pub(super) async fn draw(&self, members: &[SingleIds]) -> Infallible {
+        let keep_drawing = async |member: &SingleIds, namespace, tally: &Mutex<Tally>| -> Infallible {
+            loop {
+                let before = tally.lock().begin(Instant::now());
+                if let Some(id) = member.next(namespace).await {
+                    tally.lock().add(before, id, Instant::now());
+                }
+                sleep(INTERVAL).await;
+            }
+        };
+        let both = |member| [keep_drawing(member, NORMAL, &self.normal), keep_drawing(member, ORDERED, &self.ordered)];
+        join_all(members.iter().flat_map(both)).await;
+        std::future::pending().await
+    }
+
+    /// The results so far, in less than 80 characters.
+    pub(super) fn summary(&self) -> String {
+        let (normal, ordered, now) = (self.normal.lock(), self.ordered.lock(), Instant::now());
+        format!(
+            "{} IDs, {} twice, {} out of order. Longest pause {:.1} s (ordered: {:.1} s)",
+            number(normal.count + ordered.count),
+            normal.twice + ordered.twice,
+            ordered.out_of_order,
+            normal.longest_pause(now).as_secs_f64(),
+            ordered.longest_pause(now).as_secs_f64(),
+        )
+    }
+}
+
+impl Tally {
+    fn begin(&mut self, now: Instant) -> HighestBefore {
+        self.waits_since.get_or_insert(now);
+        HighestBefore(self.highest)
+    }
+
+    fn add(&mut self, HighestBefore(before): HighestBefore, id: u64, now: Instant) {
+        let (word, bit) = (self.seen.entry(id / 64).or_default(), 1 << (id % 64));
+        self.twice += u64::from(*word & bit != 0);
+        *word |= bit;
+        self.out_of_order += u64::from(id < before);
+        self.highest = self.highest.max(id);
+        self.count += 1;
+        self.longest_pause = self.longest_pause(now);
+        self.waits_since = None;
+    }
+
+    /// The longest time in which no member had an ID, including a pause that still lasts.
+    fn longest_pause(&self, now: Instant) -> Duration {
+        self.waits_since.map_or(Duration::ZERO, |since| now - since).max(self.longest_pause)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeats_and_a_wrong_order_are_counted_but_not_overlapping_requests() {
+        let (mut tally, now) = (Tally::default(), Instant::now());
+        let overlapping = [tally.begin(now), tally.begin(now)];
+        tally.add(overlapping[0], 69, now);
+        tally.add(overlapping[1], 5, now);
+        assert_eq!((tally.twice, tally.out_of_order), (0, 0));
+        for id in [69, 68, 70] {
+            let before = tally.begin(now);
+            tally.add(before, id, now);
+        }
+        assert_eq!((tally.count, tally.twice, tally.out_of_order), (5, 1, 1));
+    }
+
+    #[test]
+    fn a_pause_lasts_from_the_first_failed_request_to_the_next_id() {
+        let (mut tally, start) = (Tally::default(), Instant::now());
+        let at = |second| start + Duration::from_secs(second);
+        tally.begin(at(1));
+        let retry = tally.begin(at(2));
+        assert_eq!(tally.longest_pause(at(3)).as_secs(), 2);
+        tally.add(retry, 1, at(4));
+        assert_eq!(tally.longest_pause(at(60)).as_secs(), 3);
+    }
+}
