@@ -16,6 +16,8 @@ use stint_testbed::process::Process;
 use crate::network::Network;
 use crate::pace::until;
 
+/// The value of `cluster.ordered_window`: IDs for a few seconds.
+pub(crate) const WINDOW: u64 = 200;
 /// How many allocators there are.
 pub(crate) const SEATS: usize = 3;
 /// The last byte of the first allocator's IP address.
@@ -110,7 +112,7 @@ impl Cluster {
         if bootstrap {
             arguments.extend(["--bootstrap", "--peers", &peers]);
         }
-        let window = ("STINT_CLUSTER__ORDERED_WINDOW".to_owned(), crate::ordered::WINDOW.to_string());
+        let window = ("STINT_CLUSTER__ORDERED_WINDOW".to_owned(), WINDOW.to_string());
         let environment: Vec<_> = environment.iter().cloned().chain([Self::secret(), window]).collect();
         let process =
             Process::start(&format!("allocator {node_id}"), &self.command_on(host, &arguments), &environment, log)?;

@@ -7,11 +7,9 @@ use stint_model::ports::coordination::Allocator as _;
 use stint_testbed::order::OrderHistory;
 use tokio::task::JoinSet;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, WINDOW};
 use crate::pace::wait;
 
-/// The value of `cluster.ordered_window`: IDs for a few seconds.
-pub(crate) const WINDOW: u64 = 200;
 /// The pause between two requests of each client. The slow one still calls a leader that the fast one has left.
 const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(900)];
 

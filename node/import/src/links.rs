@@ -1,5 +1,6 @@
 //! The third stage: records become create requests, and their results a summary.
 
+mod answer;
 mod campaign;
 mod chains;
 mod claims;
@@ -21,17 +22,19 @@ mod row;
 mod summary;
 mod update;
 
+pub use answer::{Answer, Change, Rejection};
 pub use chains::Chains;
 pub use chains::search::MAX_HOSTS;
 pub use domains::Domains;
+pub use domains::Route;
 pub use effect::{Effect, EffectKind};
 pub use excerpt::Excerpt;
 pub use forecast::Forecast;
 pub use notes::Note;
 pub use objects::Objects;
 pub use options::{Folder, Options};
-pub use outcome::{Answer, Change, Made, Outcome, Rejection};
+pub use outcome::{Made, Outcome};
 pub use preview::{Preview, preview};
 pub use reader::Reader;
-pub use row::{Route, Row};
+pub use row::Row;
 pub use summary::{Layout, LinkCounts, Summary};

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::cluster::Cluster;
+use crate::error::Error;
 use crate::refill::Refill;
 use crate::shared::Shared;
 use crate::stock::Stock;
-use crate::{Builder, Error, Ids};
 
 /// Issues the IDs of any number of namespaces, such as one for each tenant.
 ///
@@ -28,25 +28,11 @@ struct Inner {
 }
 
 impl Client {
-    /// Creates a client with the default options.
-    ///
-    /// # Errors
-    ///
-    /// As for [`Builder::build_client`].
-    pub fn new(servers: impl IntoIterator<Item = impl AsRef<str>>, key: impl AsRef<str>) -> Result<Self, Error> {
-        Self::builder(servers, key).build_client()
-    }
-
-    /// Returns a builder for a client with other options. End with [`Builder::build_client`].
-    pub fn builder(servers: impl IntoIterator<Item = impl AsRef<str>>, key: impl AsRef<str>) -> Builder {
-        Ids::builder(servers, key, "")
-    }
-
     /// Returns an ID of this namespace that nobody else gets. It may block the thread.
     ///
     /// # Errors
     ///
-    /// As for [`Ids::next`].
+    /// As for [`Ids::next`](crate::Ids::next).
     pub fn next(&self, namespace: &str) -> Result<i64, Error> {
         self.namespace(namespace)?.next()
     }
@@ -55,12 +41,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// As for [`Ids::next`].
+    /// As for [`Ids::next`](crate::Ids::next).
     pub async fn next_async(&self, namespace: &str) -> Result<i64, Error> {
         self.namespace(namespace)?.next_async().await
     }
 
-    /// Like [`Ids::close`], for all namespaces.
+    /// Like [`Ids::close`](crate::Ids::close), for all namespaces.
     pub fn close(&self) {
         self.0.close();
     }
@@ -80,8 +66,9 @@ impl Client {
         let Inner { cluster, reserve, patience, namespaces, .. } = &*self.0;
         let mut namespaces = namespaces.lock().unwrap_or_else(PoisonError::into_inner);
         let shared = namespaces.as_mut().ok_or(Error::Closed)?.entry(name.to_owned()).or_insert_with(|| {
-            let refill = Refill::new(Arc::clone(cluster), name.to_owned());
-            Arc::new(Shared::new(Stock::new(*reserve, name == "snowflake"), refill, *patience))
+            let mut refill = Refill::new(Arc::clone(cluster), name.to_owned());
+            let fill = Box::new(move |shared: &Shared, count| refill.fill(shared, count));
+            Arc::new(Shared::new(Stock::new(*reserve, name == "snowflake"), fill, *patience))
         });
         Ok(Arc::clone(shared))
     }

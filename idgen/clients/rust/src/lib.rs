@@ -136,6 +136,22 @@ impl fmt::Debug for Ids {
     }
 }
 
+impl Client {
+    /// Creates a client with the default options.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Builder::build_client`].
+    pub fn new(servers: impl IntoIterator<Item = impl AsRef<str>>, key: impl AsRef<str>) -> Result<Self, Error> {
+        Self::builder(servers, key).build_client()
+    }
+
+    /// Returns a builder for a client with other options. End with [`Builder::build_client`].
+    pub fn builder(servers: impl IntoIterator<Item = impl AsRef<str>>, key: impl AsRef<str>) -> Builder {
+        Ids::builder(servers, key, "")
+    }
+}
+
 /// The options of a client, from [`Ids::builder`] or [`Client::builder`]. Times above a year count as a year.
 #[derive(Clone)]
 #[must_use = "call `build` to create the client"]

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use std::{future, mem, thread};
 
 use crate::error::{Error, Problem};
-use crate::refill::Refill;
 use crate::stock::{Range, Stock};
 
 /// How long a refusal is cached. Meanwhile, calls that find no ID fail without another request.
@@ -18,10 +17,13 @@ pub(crate) struct Shared {
     patience: Duration,
     state: Mutex<State>,
     /// Locked by the background thread of the current refill.
-    refill: Mutex<Refill>,
+    refill: Mutex<Fill>,
     /// Notified of everything that a blocking call or a thread may wait for.
     changed: Condvar,
 }
+
+/// Requests this many IDs, and delivers the answer.
+type Fill = Box<dyn FnMut(&Shared, u64) + Send>;
 
 struct State {
     stock: Stock,
@@ -55,7 +57,7 @@ impl State {
 
 /// The methods that callers of the client use.
 impl Shared {
-    pub(crate) fn new(stock: Stock, refill: Refill, patience: Duration) -> Self {
+    pub(crate) fn new(stock: Stock, refill: Fill, patience: Duration) -> Self {
         let (failures, calls, served, waiting) = Default::default();
         let state = State {
             stock,
@@ -161,7 +163,7 @@ impl Shared {
     }
 
     fn fill(&self, count: u64) {
-        self.refill.lock().unwrap_or_else(PoisonError::into_inner).fill(self, count);
+        self.refill.lock().unwrap_or_else(PoisonError::into_inner)(self, count);
     }
 
     /// Waits until this time, if there is one. Returns nothing if the client is closed.

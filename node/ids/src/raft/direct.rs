@@ -13,8 +13,10 @@ use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::Context;
-use super::ordered::MAX_SHARED;
 
+/// Requests for more IDs than this aren't batched. So a full batch stays below the allocators' limit for one command,
+/// and small requests don't wait behind large requests.
+pub(super) const MAX_SHARED: u64 = 100_000;
 /// The clock skew that is tolerated between this node and the allocators at the start and end of a period, such as a
 /// day.
 const PERIOD_GRACE_MS: u64 = 60_000;

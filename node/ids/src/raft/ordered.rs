@@ -17,9 +17,6 @@ use stint_tasks::batch::Batcher;
 
 use super::direct::DirectIds;
 
-/// Requests for more IDs than this aren't batched. So a full batch stays below the allocators' limit for one command,
-/// and small requests don't wait behind large requests.
-pub(super) const MAX_SHARED: u64 = 100_000;
 /// How long a batch may wait for more requests before it is sent. Each batch costs a call to all allocators.
 const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 

@@ -10,9 +10,8 @@ use stint_model::domain::periods::Periods;
 use stint_model::ports::coordination::NamespaceReport;
 use stint_model::ports::id_source::{IdError, IdRun};
 
-use super::direct::{Counters, DirectIds};
+use super::direct::{Counters, DirectIds, MAX_SHARED};
 use super::holder::Holder;
-use super::ordered::MAX_SHARED;
 use super::stock::Stock;
 use super::{Context, start_supply};
 use crate::supply::Supply;

@@ -6,7 +6,7 @@ use std::num::NonZeroU32;
 
 use serde_json::Value;
 
-use super::outcome::Answer;
+use super::answer::Answer;
 use super::row::Row;
 use crate::record::Record;
 use crate::refusal::{Refusal, quote};

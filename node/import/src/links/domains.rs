@@ -9,7 +9,6 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use stint_model::domain::target_url::TargetUrl;
 
-use super::row::Route;
 use crate::address::{decode, host_and_path};
 use crate::plan::columns::Names;
 use crate::refusal::{Refusal, Remedy};
@@ -60,6 +59,22 @@ pub(super) struct Placed {
     pub(super) routes: Vec<Route>,
     /// The host and the path of each short URL in the row.
     pub(super) printed: Vec<(String, String)>,
+}
+
+/// Maps a host in the input to the short domain that gets its names.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Route {
+    /// The host in the input. Empty for names without one.
+    pub host: String,
+    /// The host of the domain.
+    pub to: String,
+}
+
+impl Route {
+    /// Whether the names leave their host, because it is no short domain.
+    pub(super) fn is_move(&self) -> bool {
+        self.host != self.to && !self.host.is_empty()
+    }
 }
 
 impl Domains {

@@ -3,8 +3,8 @@
 use serde_json::Value;
 use stint_model::domain::history::FieldChange;
 
+use super::answer::{Answer, Change};
 use super::excerpt::{Excerpt, abridged};
-use super::outcome::{Answer, Change};
 use super::row::Row;
 use crate::field::Field;
 use crate::record::Record;

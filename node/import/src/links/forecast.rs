@@ -8,11 +8,12 @@ use stint_model::domain::redirect::RedirectStatus;
 use stint_model::domain::social::{ImageUrl, SocialDescription, SocialTitle};
 use stint_model::domain::target_url::TargetUrl;
 
+use super::answer::{Answer, Change, Rejection};
 use super::claims::Claims;
 use super::effect::Effect;
 use super::names::check_on;
 use super::options::Options;
-use super::outcome::{Answer, Change, Outcome, Rejection};
+use super::outcome::Outcome;
 use super::row::Row;
 use crate::record::Record;
 use crate::refusal::{Refusal, quote};

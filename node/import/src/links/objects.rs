@@ -7,10 +7,11 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 
 use super::convert::Converter;
+use super::domains::Route;
 use super::labels::{fit_notes, fit_title};
 use super::notes::Note;
 use super::options::Options;
-use super::row::{Route, Row};
+use super::row::Row;
 use super::summary::Layout;
 use super::update::{fields_of_object, keep_target, mark_as_update};
 use crate::address::host_in;

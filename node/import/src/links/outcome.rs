@@ -1,56 +1,13 @@
-//! What the server answers to a row's requests, and the result of the row that follows.
+//! The result of a row, from the server's answers to its requests.
 
-use serde::Deserialize;
 use serde_json::{Value, json};
-use stint_model::domain::history::FieldChange;
 
+use super::answer::{Answer, Rejection};
 use super::effect::Effect;
 use super::row::Row;
 use crate::hint::{Hint, Message};
 use crate::record::Record;
 use crate::refusal::Refusal;
-
-/// The server's answer to one request, as in the response to a bulk request.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-pub struct Answer {
-    /// 201 for a new link, 200 for one that existed, or an error.
-    pub status: u16,
-    /// Empty if there is no link, and for a new link in a dry run.
-    #[serde(default)]
-    pub code: String,
-    #[serde(default)]
-    pub short_url: String,
-    #[serde(flatten)]
-    pub change: Change,
-    pub problem: Option<Rejection>,
-}
-
-/// The server's error for one request, as in a response of the type `application/problem+json`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-pub struct Rejection {
-    pub status: u16,
-    #[serde(rename = "type")]
-    pub kind: String,
-    pub title: String,
-    pub field: Option<Box<str>>,
-    pub detail: String,
-    pub request_id: Option<String>,
-}
-
-/// What an update has done to a link that existed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(default)]
-pub struct Change {
-    /// The fields that have new values.
-    pub changed: Vec<String>,
-    pub was_deleted: bool,
-    /// The old and new values. Older servers don't send them, and no server does to a key that may not read links.
-    pub differences: Vec<FieldChange>,
-    /// The protection and names that the link keeps, although the row lacks them.
-    pub kept: Vec<String>,
-    pub last_changed_at: Option<String>,
-    pub last_changed_by: Option<String>,
-}
 
 /// The result of a row.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,13 +25,6 @@ pub struct Made {
     pub is_new: bool,
     pub code: String,
     pub short_url: String,
-}
-
-impl Answer {
-    /// Whether an earlier request with the same idempotency key has created this link, with other values.
-    pub fn is_key_reused(&self) -> bool {
-        self.problem.as_ref().is_some_and(|problem| problem.kind.ends_with("/idempotency-key-reused"))
-    }
 }
 
 impl Outcome {

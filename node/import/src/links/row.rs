@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use super::domains::Domains;
+use super::domains::{Domains, Route};
 use super::notes::Note;
 use crate::field::Field;
 use crate::plan::columns::Mapping;
@@ -43,15 +41,6 @@ pub struct Row {
     pub(super) why_no_new_link: Option<String>,
 }
 
-/// Maps a host in the input to the short domain that gets its names.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Route {
-    /// The host in the input. Empty for names without one.
-    pub host: String,
-    /// The host of the domain.
-    pub to: String,
-}
-
 /// Where a row's values came from, for error messages and for finding chains.
 #[derive(Debug, Clone)]
 pub(super) struct Origin {
@@ -62,13 +51,6 @@ pub(super) struct Origin {
     pub(super) url: Option<String>,
     /// The host and the path of each short URL in the row.
     pub(super) printed: Vec<(String, String)>,
-}
-
-impl Route {
-    /// Whether the names leave their host, because it is no short domain.
-    pub(super) fn is_move(&self) -> bool {
-        self.host != self.to && !self.host.is_empty()
-    }
 }
 
 impl Row {

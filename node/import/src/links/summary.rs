@@ -5,10 +5,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::domains::Route;
 use super::effect::{Effect, EffectKind};
 use super::notes::Note;
 use super::outcome::{Made, Outcome};
-use super::row::{Route, Row};
+use super::row::Row;
 use crate::field::{Field, chosen, plain};
 use crate::hint::{Hint, Message, Wording};
 use crate::plan::Format;
