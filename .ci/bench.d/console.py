@@ -12,19 +12,20 @@ from servers import Node
 PAGES = {
     "the list of namespaces": "/ui/ids",
     "a search in that list": "/ui/ids?find=tenant-9",
-    "a namespace": "/ui/ids/namespaces/orders",
-    "its latest 1,000 grants, from the API": "/api/v1/namespaces/orders/grants?limit=1000",
+    "a namespace": "/ui/ids/namespaces/tenant-0",
+    "its latest 1,000 grants, from the API": "/api/v1/namespaces/tenant-0/grants?limit=1000",
     "the cluster": "/ui/cluster",
 }
 
 
 def fill(node: Node, names: list[str]) -> None:
-    """Gives the node a block of each namespace, and as many blocks of `orders`."""
+    """Gives the node a block of each namespace, and as many blocks of the first."""
+    # With larger blocks, the maximum rate of a namespace would slow this down.
+    node.expect_success("PATCH", f"/api/v1/namespaces/{names[0]}", '{"max_block": 1}')
     with ThreadPoolExecutor(CREATORS) as clients:
         list(clients.map(lambda name: node.post("/api/v1/ids", {"namespace": name}), names))
-    node.post("/api/v1/namespaces", {"name": "orders", "max_block": 1000})
     for _ in names:
-        node.post("/api/v1/ids", {"namespace": "orders", "count": 1000, "as": "ranges"})
+        node.post("/api/v1/ids", {"namespace": names[0]})
 
 
 def measure(work: Path, stint: Path, rounds: int, seconds: int) -> dict[str, list[list[float]]]:

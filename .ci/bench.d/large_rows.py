@@ -11,14 +11,13 @@ import re
 import shutil
 import sqlite3
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from pathlib import Path
 
 import commands
-from servers import CODE_KEY, Allocator, Failed, Node, Postgres, ask, free_port
+from servers import CODE_KEY, Allocator, Failed, Node, Postgres, ask, free_port, work_directory
 
 TAGGED = 1000
 CAMPAIGNS, SOURCES = 700, 2
@@ -124,9 +123,7 @@ def show(what: str, seconds: float, peak: int) -> None:
 
 def main(stint: Path, days: int) -> None:
     with ExitStack() as stack:
-        work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="stint-sizes-")))
-        # Postgres runs as another user.
-        work.chmod(0o755)
+        work = stack.enter_context(work_directory())
         data = fill(work, stint, days)
         copy = shutil.copytree(data, work / "copy")
         with closing(sqlite3.connect(data / "stint.db")) as database:

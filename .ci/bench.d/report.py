@@ -221,7 +221,11 @@ def machine() -> str:
 
 
 def setting(stint: Path, rounds: int, seconds: int) -> str:
+    named = re.search(r"commit (\w+)", output(stint, "--version"))
+    commit = output("git", "describe", "--always", "--dirty")
+    if named and not output("git", "rev-parse", "HEAD").startswith(named[1]):
+        commit = named[1]
     return (
         f"{datetime.date.today()} with Stint {version(stint, '--version')} "
-        f"(commit {output('git', 'describe', '--always', '--dirty')}), in {rounds} rounds of {seconds} s. {machine()}"
+        f"(commit {commit}), in {rounds} rounds of {seconds} s. {machine()}"
     )

@@ -7,7 +7,10 @@ import re
 import signal
 import socket
 import subprocess
+import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -158,6 +161,14 @@ class Nginx(Server):
 
     def is_ready(self):
         return answers(self.port)
+
+
+@contextmanager
+def work_directory() -> Iterator[Path]:
+    """A temporary directory for servers. Everybody can enter it, because Postgres may run as another user."""
+    with tempfile.TemporaryDirectory(prefix="stint-bench-") as directory:
+        Path(directory).chmod(0o755)
+        yield Path(directory)
 
 
 class Postgres(Server):

@@ -3,14 +3,13 @@
 
 import http.client
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from pathlib import Path
 
 from fleet import Fleet
-from servers import Failed, run
+from servers import Failed, run, work_directory
 
 LINKS, CONNECTIONS = 100_000, 900
 FOLLOWED = 20_000
@@ -84,9 +83,7 @@ def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     with ExitStack() as stack:
-        work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="stint-sizes-")))
-        # Postgres runs as another user.
-        work.chmod(0o755)
+        work = stack.enter_context(work_directory())
         fleet = Fleet(work, Path(sys.argv[1]).resolve(), stack, LINKS)
         search_index(fleet)
         redis_and_clicks(fleet)

@@ -5,13 +5,12 @@ Unlike in sizes.py, rows are updated again and again, so the tables have gaps.
 # mypy: allow-untyped-calls
 
 import sys
-import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
 from fleet import Fleet
 from scaling import send, wait_until_counted
-from servers import Failed
+from servers import Failed, work_directory
 from sizes import print_row_sizes
 
 LINKS, RATE, SECONDS = 1_000_000, 2_000, 1_800
@@ -19,9 +18,7 @@ LINKS, RATE, SECONDS = 1_000_000, 2_000, 1_800
 
 def main(stint: Path) -> None:
     with ExitStack() as stack:
-        work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="stint-sizes-")))
-        # Postgres runs as another user.
-        work.chmod(0o755)
+        work = stack.enter_context(work_directory())
         fleet = Fleet(work, stint, stack, LINKS)
         nodes = [stack.enter_context(fleet.node(STINT_HTTP__TRUSTED_PROXIES="127.0.0.1/32"))]
         print(f"{send(fleet, nodes, 'visitors', SECONDS, RATE=RATE):.0f} redirects a second")

@@ -5,10 +5,8 @@ import contextlib
 import importlib.util
 import json
 import os
-import pathlib
 import re
 import subprocess
-import tempfile
 import threading
 import unittest
 import urllib.request
@@ -38,8 +36,7 @@ class Order(models.Model):
 def setUpModule() -> None:
     global PORT
     unittest.addModuleCleanup(SERVER.close)
-    work = pathlib.Path(SERVER.enter_context(tempfile.TemporaryDirectory()))
-    work.chmod(0o755)  # Postgres may run as another user.
+    work = SERVER.enter_context(bench_servers.work_directory())
     PORT = SERVER.enter_context(bench_servers.Postgres(work)).port
 
 
