@@ -29,8 +29,8 @@ updates:
         patterns: ["*"]
         update-types: [minor, patch]
 
-  # Dependabot reads the default in `image: ${VARIABLE:-name:tag}`. It doesn't read the `ARG`s of compose/Dockerfile, whose
-  # tags need no updates: they follow Debian 12 and the newest Rust.
+  # Dependabot reads the default in `image: ${VARIABLE:-name:tag}`. It doesn't read the `ARG`s of compose/Dockerfile.
+  # There, the tags of Debian 12 need no updates, and Rust is raised by hand.
   - package-ecosystem: docker-compose
     directory: /compose
     schedule:

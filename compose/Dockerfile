@@ -9,7 +9,8 @@
 
 # With this, BuildKit adds the crates in Cargo.lock to the list of contents (SBOM). Other builders ignore it.
 ARG BUILDKIT_SBOM_SCAN_CONTEXT=true
-ARG RUST_IMAGE=rust:1-slim-bookworm
+# The compiler that the tests use. Raise it together with .github/actions/rust.
+ARG RUST_IMAGE=rust:1.95.0-slim-bookworm
 ARG BASE=debian:bookworm-slim
 # The system whose libraries are copied into the prebuilt images. Its glibc must be at least as new as the one with
 # which the binary was linked: Debian 12 works for binaries that were compiled there or on an older system. For binaries
@@ -26,8 +27,9 @@ LABEL org.opencontainers.image.title="Stint" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"
+# Stint reads its commit when it starts. If that were compiled in, no commit could reuse the compiled layers.
 ENV PATH=/usr/local/bin SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt \
-    STINT_ADMIN__LISTEN=0.0.0.0:9464
+    STINT_ADMIN__LISTEN=0.0.0.0:9464 REVISION_OF_STINT=$REVISION
 USER 65532:65532
 # By default, Stint keeps its data in ./stint-data. Mount a volume here.
 WORKDIR /var/lib/stint

@@ -28,7 +28,7 @@ body:
     id: version
     attributes:
       label: Version
-      description: The output of `stint --version`. If you built it yourself, add the commit.
+      description: The output of `stint --version`. If it names no commit, add that.
     validations:
       required: true
   - type: dropdown

@@ -20,5 +20,10 @@ const MANUAL: Manual = Manual {
 };
 
 fn main() -> ExitCode {
+    // A build without git can be told its commit, and an image has its `REVISION` in the environment.
+    #[expect(clippy::disallowed_methods, reason = "no setting, and needed before any is read")]
+    let of_image = std::env::var("REVISION_OF_STINT").ok();
+    let commits = [option_env!("REVISION_OF_STINT"), stint_commit::commit!(), of_image.as_deref()];
+    commits.into_iter().flatten().for_each(stint_model::release::set_commit);
     stint::program::main(MANUAL)
 }

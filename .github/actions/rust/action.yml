@@ -8,7 +8,8 @@ inputs:
 runs:
   using: composite
   steps:
-    # Pinned, because a newer clippy has additional lints. Raise it together with `rust-version` in Cargo.toml.
+    # Pinned, because a newer clippy has additional lints. Raise it together with `rust-version` in Cargo.toml,
+    # .ci/run, .github/compile and compose/Dockerfile.
     - shell: bash
       run: |
         rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt

@@ -161,7 +161,7 @@ pub struct HealthcheckArgs {
 pub struct UsageError(clap::Error);
 
 #[derive(Debug, Parser)]
-#[command(name = "stint", bin_name = "stint", version, after_help = EXAMPLES)]
+#[command(name = "stint", bin_name = "stint", version = stint_model::release::name(), after_help = EXAMPLES)]
 #[command(about = "A distributed ID-generation cluster, and a horizontally scaled URL shortener that is built on it")]
 struct Cli {
     /// Read settings from this TOML file

@@ -103,8 +103,12 @@ impl Registry {
             failures: FailureTracker::default(),
             losses: LossTracker::default(),
         };
-        registry.describe_gauge("stint_build_info", "Always 1. The label shows the version of this node.");
-        registry.gauge("stint_build_info", &[("version", env!("CARGO_PKG_VERSION"))]).set(1.0);
+        registry.describe_gauge(
+            "stint_build_info",
+            "Always 1. The labels show this node's version, and its commit or `unknown`.",
+        );
+        let commit = stint_model::release::commit().unwrap_or("unknown");
+        registry.gauge("stint_build_info", &[("version", env!("CARGO_PKG_VERSION")), ("commit", commit)]).set(1.0);
         registry.process = Some(ProcessMetrics::new(&registry));
         Ok(registry)
     }

@@ -65,7 +65,7 @@ async fn metrics_count_requests_links_and_ids_without_codes_or_urls() {
         "stint_redirects_total{tier=\"\",outcome=\"missing\"} 1",
         "stint_links_created_total{outcome=\"created\"} 2",
         "stint_ids_issued_total{namespace=\"links\",source=\"raft\"} 1",
-        concat!("stint_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\"} 1"),
+        concat!("stint_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\",commit=\"unknown\"} 1"),
         "stint_ready 1",
     ] {
         assert!(metrics.text().lines().any(|found| found == line), "{line} is not in\n{}", metrics.text());
