@@ -137,7 +137,10 @@ const refresh = async () => {
   const parts = document.querySelectorAll("[data-refresh]");
   // The query would repeat the lookup of an ID.
   const page = await load(location.pathname, { signal: AbortSignal.timeout(8000) }).catch(() => null);
-  if (!page?.querySelector("[data-refresh]")) return document.querySelector("[data-stale]")?.removeAttribute("hidden");
+  if (!page?.querySelector("[data-refresh]")) {
+    if (parts.length > 0) document.title = "No answer";
+    return document.querySelector("[data-stale]")?.removeAttribute("hidden");
+  }
   // The page title shows the current status.
   if (document.title !== page.title) status.textContent = document.title = page.title;
   const focused = document.activeElement?.id;

@@ -127,6 +127,18 @@ impl RaftIds {
         supplies().find(|supply| supply.lacks_ids()).map_or(Ok(()), |lacking| lacking.readiness())
     }
 
+    /// How many IDs of a client's namespace this node has in reserve.
+    pub fn reserved(&self, namespace: &NamespaceName) -> u64 {
+        self.others.read().get(namespace).and_then(|pool| pool.supply()).map_or(0, |supply| supply.remaining())
+    }
+
+    /// Of how many namespaces that match a pattern this node has IDs in reserve.
+    pub fn tenants_with_ids(&self) -> usize {
+        let others = self.others.read();
+        let supplies = others.iter().filter(|(name, pool)| pool.label != **name).filter_map(|(_, pool)| pool.supply());
+        supplies.filter(|supply| supply.remaining() > 0).count()
+    }
+
     /// This node's supply of IDs for a namespace. It is started at the first use.
     async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
         if let Some(pool) = self.others.read().get(namespace) {

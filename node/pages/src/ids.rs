@@ -30,6 +30,7 @@ use stint_api::http::state::IdApi;
 use stint_idgen::allocator::Shape;
 use stint_model::domain::permit::{Administer, UseIds};
 use stint_model::ports::id_source::SNOWFLAKE;
+use stint_service::cluster::Contact;
 use stint_service::namespaces::Supply;
 
 use self::create::{CreateForm, NewNamespace};
@@ -57,6 +58,8 @@ struct IdsPage<'a> {
     path: &'static str,
     /// Whether no allocator has answered.
     is_silent: bool,
+    /// Whether this node gets no new IDs from the allocators.
+    is_cut_off: bool,
     rows: Vec<Row>,
     /// How many namespaces the table doesn't show.
     more: usize,
@@ -169,6 +172,7 @@ impl ListForms {
         Ok(visit.answer(&IdsPage {
             path: LIST,
             is_silent,
+            is_cut_off: api.cluster.known().contact != Some(Contact::Works),
             drawable: picker("namespace", api.ids.has_snowflakes(), false, true),
             known: picker("in", true, layout.is_admin && layout.has_links, layout.is_admin),
             more,

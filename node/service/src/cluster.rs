@@ -35,6 +35,9 @@ const CACHED_FOR: Duration = Duration::from_secs(1);
 pub trait KnownServers: Send + Sync + Debug + 'static {
     /// Everything except what [`Overview::with_status_of`] adds.
     fn overview(&self) -> Overview;
+
+    /// How many IDs of a namespace the node has in reserve. `None` for link keys, which can have several sources.
+    fn reserved(&self, namespace: &NamespaceName) -> Option<u64>;
 }
 
 /// Whether a node gets IDs from the allocators.
@@ -102,6 +105,8 @@ pub struct Overview {
     pub awaits_link_keys: bool,
     /// The IDs that the node has reserved.
     pub reserved: Vec<ReservedIds>,
+    /// Of how many namespaces that match a pattern the node has reserved IDs. They are too many for `reserved`.
+    pub tenants_with_ids: usize,
     /// Whether the node has a Snowflake worker ID, or why not. `None` if it needs none.
     pub worker: Option<Result<(), String>>,
     /// `None` if the node uses no allocators.
@@ -169,6 +174,11 @@ impl InspectCluster {
     /// The current state, as far as it is in memory.
     pub fn known(&self) -> Overview {
         self.known.overview()
+    }
+
+    /// See [`KnownServers::reserved`].
+    pub fn reserved(&self, namespace: &NamespaceName) -> Option<u64> {
+        self.known.reserved(namespace)
     }
 
     /// The checks for `/health`: the node's readiness checks, with one marked as failed if the service is down. Anybody

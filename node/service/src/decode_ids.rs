@@ -76,6 +76,8 @@ pub struct DecodedId {
 pub enum Trace {
     /// The ID has not been granted yet.
     NotIssued,
+    /// The restored data lacks the ID, and the namespace is paused: the ID may have been issued after the backup.
+    Unknown,
     /// The ID belongs to this grant.
     Granted {
         grant: GrantRecord,
@@ -175,7 +177,11 @@ impl DecodeIds {
         let outside = || foreign(namespace, id, "it is outside the namespace's range, or has another offset");
         let counter = spec.counter(plain).ok_or_else(outside)?;
         let trace = self.trace(namespace, (plain, counter), |range| IdRun::of_counters(&spec, range)).await?;
-        Ok(DecodedId { id, code: None, counter: hidden, trace: trace.ok_or_else(outside)? })
+        let trace = match trace.ok_or_else(outside)? {
+            Trace::NotIssued if report.paused => Trace::Unknown,
+            trace => trace,
+        };
+        Ok(DecodedId { id, code: None, counter: hidden, trace })
     }
 
     async fn decode_key(

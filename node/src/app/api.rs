@@ -100,13 +100,14 @@ pub(super) fn id_api(
     sessions: Sessions,
     runtime: &Runtime,
 ) -> IdApi {
+    let clock = || Arc::clone(&runtime.clock);
     let people = database.as_ref().map(|database| Arc::clone(&database.people));
     let (keys, codec, audit) = match database {
         Some(DatabaseParts { keys, codec, audit, .. }) => (Some(keys), Some(codec), audit),
-        None => (None, None, AuditLog { store: None, clock: Arc::clone(&runtime.clock), dropped: Counter::noop() }),
+        None => (None, None, AuditLog { store: None, clock: clock(), dropped: Counter::noop() }),
     };
     let IdParts { allocator, registry, background, .. } = parts;
-    let namespaces: Arc<dyn NamespaceSource> = parts.namespaces;
+    let namespaces: Arc<dyn NamespaceSource> = parts.namespaces.clone();
     runtime.traces.count_dropped_in(registry.loss(Loss::Spans));
     let failures = start_failure_log(registry, background);
     let key_metrics = KeyMetrics::new(registry);
@@ -123,18 +124,14 @@ pub(super) fn id_api(
     if let Some(worker) = parts.snowflakes.clone().map(OwnWorker) {
         health = if codec.is_some() { health.with(Optional(worker)) } else { health.with(worker) };
     }
-    let known = Arc::new(NodeComponents { snowflakes: parts.snowflakes.clone(), ..parts.known });
+    let known =
+        NodeComponents { namespaces: Some(parts.namespaces), snowflakes: parts.snowflakes.clone(), ..parts.known };
     IdApi {
-        cluster: Arc::new(InspectCluster::new(known, Arc::clone(&allocator), health.clone(), runtime.clock.clone())),
+        cluster: Arc::new(InspectCluster::new(Arc::new(known), allocator.clone(), health.clone(), clock())),
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
         pools: ManagePools::new(Arc::clone(&allocator), audit.clone()),
-        namespaces: ManageNamespaces::new(
-            namespaces,
-            Arc::clone(&allocator),
-            audit.clone(),
-            Arc::clone(&runtime.clock),
-        ),
+        namespaces: ManageNamespaces::new(namespaces, Arc::clone(&allocator), audit.clone(), clock()),
         patterns: ManagePatterns::new(Arc::clone(&allocator), audit.clone()),
         decode: DecodeIds::new(Arc::clone(&allocator), codec),
         callers: IdentifyCallers::new(parts.keys, keys, people),
@@ -145,7 +142,7 @@ pub(super) fn id_api(
         audit,
         allocators: OperateAllocators::new(allocator),
         health,
-        clock: Arc::clone(&runtime.clock),
+        clock: clock(),
         traces: runtime.traces.clone(),
         http_metrics: HttpMetrics::new(registry),
         link_metrics: LinkMetrics::new(registry),

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint_clicks::Countries;
+use stint_id_sources::raft::RaftIds;
 use stint_id_sources::snowflake::SnowflakeIds;
+use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::Database;
 use stint_model::ports::coordination::Availability;
 use stint_redis::server::RedisServer;
@@ -37,6 +39,7 @@ pub(super) struct NodeComponents {
     pub(super) is_embedded: bool,
     pub(super) registry: Registry,
     pub(super) allocators: Option<Arc<dyn Availability>>,
+    pub(super) namespaces: Option<Arc<RaftIds>>,
     pub(super) snowflakes: Option<Arc<SnowflakeIds>>,
     pub(super) storage: Option<Arc<dyn LinkStorage>>,
     pub(super) redis: Option<RedisServer>,
@@ -52,6 +55,7 @@ impl NodeComponents {
             is_embedded: false,
             registry: registry.clone(),
             allocators,
+            namespaces: None,
             snowflakes: None,
             storage: None,
             redis: None,
@@ -62,11 +66,16 @@ impl NodeComponents {
 }
 
 impl KnownServers for NodeComponents {
+    fn reserved(&self, namespace: &NamespaceName) -> Option<u64> {
+        self.namespaces.as_ref().filter(|_| !namespace.is_links()).map(|source| source.reserved(namespace))
+    }
+
     fn overview(&self) -> Overview {
         let reserved = self.registry.id_headroom().into_iter().map(|((namespace, source), headroom)| ReservedIds {
+            // The last measurement can be some seconds old.
+            lasts: if self.reserved(&namespace) == Some(0) { Duration::ZERO } else { headroom.lasts },
             namespace,
             from_allocators: source == "raft",
-            lasts: headroom.lasts,
             is_starved: headroom.is_starved,
             are_used_up: headroom.is_starved
                 && headroom.empty_since.is_some_and(|since| since.elapsed() > USED_UP_AFTER),
@@ -90,6 +99,7 @@ impl KnownServers for NodeComponents {
             redis: self.redis.as_ref().map(|server| server.failure().map_or(Ok(()), Err)),
             awaits_link_keys: self.storage.as_ref().is_some_and(|storage| storage.awaits_link_keys()),
             reserved: reserved.collect(),
+            tenants_with_ids: self.namespaces.as_ref().map_or(0, |source| source.tenants_with_ids()),
             worker: self.snowflakes.clone().map(|ids| OwnWorker(ids).check()),
             contact: self.allocators.as_ref().map(|group| Contact::new(group.availability(), group.is_rejected())),
             failing: self.registry.failures.failing(),

@@ -76,7 +76,7 @@ async fn narrate(
         }
         terminal.show_status(traffic.summary())?;
         sleep(POLL_INTERVAL).await;
-        while let Some((member, status)) = members.take_ended() {
+        for (member, status) in std::iter::from_fn(|| members.take_ended()).collect::<Vec<_>>() {
             terminal.print(&ending(&member, status, leader, members))?;
         }
         if was_enter_pressed() {

@@ -134,17 +134,37 @@ async fn without_any_allocator_people_sign_in_and_see_what_still_works() {
     let (node, other) = tokio::join!(cluster.serve(1, &[]), cluster.serve(2, &[]));
     create_orders(&node.client()).await;
     draw(&node.client(), 1).await;
+    other.client().post("/api/v1/patterns", &json!({ "pattern": "t.*" })).await;
+    other.client().post("/api/v1/ids", &json!({ "namespace": "t.a" })).await;
     let watcher = Browser::signed_in(&other.client(), &other.key).await;
     watcher.open("/ui/cluster").await;
     cluster.take(1).kill().await;
 
     let mut browser = Browser::signed_in(&node.client(), &node.key).await;
-    let (state, remembered, list) =
-        tokio::join!(browser.open("/ui/cluster"), watcher.open("/ui/cluster"), browser.open("/ui/ids"));
+    let (state, remembered, tenant, list) = tokio::join!(
+        browser.open("/ui/cluster"),
+        watcher.open("/ui/cluster"),
+        watcher.open("/ui/ids/namespaces/t.a"),
+        browser.open("/ui/ids")
+    );
     assert_shows(&state, &["only reserved IDs are left", &cluster.allocators(), ORDERS, "Last for"]);
-    assert_shows(&remembered, &["Member 1", "IDs can’t be issued"]);
+    assert_shows(&remembered, &["Member 1", "only reserved IDs are left", "patterns with reserved IDs: 1."]);
+    assert!(tenant.text().contains(" in reserve.") && !tenant.text().contains("has none"), "{}", tenant.text());
     assert_shows(&list, &["The allocators don’t answer", "Get IDs"]);
     assert_shows(&browser.submit(ORDERS, &ONE_ID).await, &["1 new ID from orders", "this node’s IDs last for"]);
+}
+
+#[tokio::test]
+async fn a_paused_namespace_has_no_position_and_its_later_ids_are_unknown() {
+    let dir = tempfile::tempdir().unwrap();
+    let program = Program::start(dir.path()).await;
+    program.client().post("/api/v1/namespaces", &json!({ "name": "orders", "compact": true })).await;
+    draw(&program.client(), 5).await;
+    assert_eq!(program.terminate().await, Some(0));
+    let program = Program::start_with_flags(dir.path(), &["--repair-ids"], &[]).await;
+    assert_eq!(program.client().get("/api/v1/ids/30?namespace=orders").await.json()["status"], "unknown");
+    let page = Browser::signed_in(&program.client(), &program.key).await.open(&format!("{ORDERS}?id=30")).await;
+    assert_shows(&page, &["Paused after a restore", "unknown which IDs were issued", "may have been given out"]);
 }
 
 #[tokio::test]

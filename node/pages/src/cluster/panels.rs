@@ -89,6 +89,7 @@ pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
         rows.truncate(LISTED);
         Panel { title, purpose, state, value, rows, more, note: None, lists_namespaces: false }
     };
+    let tenants = Some(overview.tenants_with_ids).filter(|count| *count > 0);
     let panels = [
         Panel {
             note: windows(overview),
@@ -96,13 +97,14 @@ pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
         },
         Panel {
             lists_namespaces: true,
+            note: tenants.map(|count| format!("Namespaces of patterns with reserved IDs: {}.", number(count as u64))),
             ..panel("Reserved IDs", "of this node, and how long they last", "State", "Last for", reserved(overview))
         },
         panel("Postgres", "keeps the links", "State", "Behind", databases(overview)),
         panel("Redis", "makes it fast; Stint works without it", "State", "", redis(overview)),
-        panel("Nodes", "that hold IDs", "IDs", "Asked for more", nodes(overview, now_ms)),
+        panel("Nodes", "with live blocks, also crashed ones", "IDs", "Asked for more", nodes(overview, now_ms)),
     ];
-    panels.into_iter().filter(|panel| !panel.rows.is_empty()).collect()
+    panels.into_iter().filter(|panel| !panel.rows.is_empty() || panel.note.is_some()).collect()
 }
 
 fn allocators(overview: &Overview) -> Vec<Row> {
@@ -113,6 +115,9 @@ fn allocators(overview: &Overview) -> Vec<Row> {
     let silence = if matches!(overview.contact, Some(Contact::Rejected(_))) { "Refused" } else { "No answer" };
     let row = |member: Member| {
         let (level, state, behind) = match member.state {
+            _ if member.number.is_some_and(|number| overview.condition.stuck.contains(&number)) => {
+                (Level::Bad, "Stores nothing".to_owned(), None)
+            }
             MemberState::Leads if overview.is_leader_silent() => (Level::Warn, "Leader, no answer".to_owned(), None),
             MemberState::Leads => (Level::Good, format!("Leader in term {}", number(term)), None),
             MemberState::Follows { behind } => {
@@ -143,7 +148,9 @@ fn windows(overview: &Overview) -> Option<String> {
 
 fn reserved(overview: &Overview) -> Vec<Row> {
     let row = |reserved: &ReservedIds| {
-        let (level, state) = if reserved.are_few() { (Level::Warn, "Few") } else { (Level::Good, "Enough") };
+        let is_cut_off = reserved.from_allocators && overview.contact != Some(Contact::Works);
+        let are_few = reserved.are_few() || reserved.lasts.is_zero() || (is_cut_off && reserved.end_soon());
+        let (level, state) = if are_few { (Level::Warn, "Few") } else { (Level::Good, "Enough") };
         Row::new(reserved.namespace.as_str(), level, state, headroom(reserved.lasts))
     };
     let mut all: Vec<_> = overview.reserved.iter().collect();

@@ -7,15 +7,17 @@ use futures_util::future::try_join;
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::{number, span};
 use stint_api::http::state::IdApi;
-use stint_idgen::allocator::GrantFate;
+use stint_idgen::allocator::{GrantFate, HolderId};
 use stint_model::domain::identity::Identity;
 use stint_model::ports::coordination::NamespaceReport;
 use stint_service::decode_ids::{Block, DecodeError};
 
 use super::visit::unless_silent;
 
-/// The page shows this many of the latest blocks, and as many live ones: a quiet node holds its block for long.
+/// How many of the latest blocks the page shows.
 const SHOWN: usize = 20;
+/// How many live blocks it shows, however old: a quiet node holds its block for long.
+const SHOWN_LIVE: usize = 50;
 /// The width that stands for IDs between two blocks, in the units of [`width`].
 const GAP: u32 = 3;
 
@@ -36,6 +38,14 @@ pub(super) struct Picture {
     pub(super) omits_live: bool,
 }
 
+/// The node that makes the page.
+#[derive(Clone, Copy, Default)]
+pub(super) struct OwnNode<'a> {
+    /// Its name in the allocators' records.
+    pub(super) name: &'a str,
+    pub(super) has_ids: bool,
+}
+
 /// The blocks of one node.
 pub(super) struct Lane {
     pub(super) node: String,
@@ -48,6 +58,8 @@ pub(super) struct Lane {
 /// A block in the picture and in the table.
 pub(super) struct Piece {
     pub(super) node: String,
+    /// Changes with each start of the node.
+    holder: HolderId,
     pub(super) first: String,
     pub(super) last: String,
     pub(super) count: String,
@@ -92,18 +104,17 @@ impl Mark {
 }
 
 impl Blocks {
-    /// `own` is this node's name in the allocators' records.
     pub(super) async fn read(
         api: &IdApi,
         sender: &Identity,
         namespace: &NamespaceReport,
-        own: Option<&str>,
+        own: OwnNode<'_>,
     ) -> Result<Self, Problem> {
         if namespace.status.ordered {
             return Ok(Self::None);
         }
         let read = |count, only_live| api.decode.latest_blocks(sender, namespace, count, only_live);
-        let lists = match try_join(read(SHOWN, false), read(SHOWN + 1, true)).await {
+        let lists = match try_join(read(SHOWN, false), read(SHOWN_LIVE + 1, true)).await {
             Err(DecodeError::HiddenBlocks(_)) => return Ok(Self::Missing("Only admins see this namespace’s blocks.")),
             lists => unless_silent(lists)?,
         };
@@ -122,9 +133,9 @@ impl Blocks {
 }
 
 impl Picture {
-    fn new(latest: Vec<Block>, live: Vec<Block>, own: Option<&str>, now_ms: u64) -> Self {
-        let omits_live = live.len() > SHOWN;
-        let blocks = live.into_iter().take(SHOWN).chain(latest).map(|block| (block.run.first(), block));
+    fn new(latest: Vec<Block>, live: Vec<Block>, own: OwnNode<'_>, now_ms: u64) -> Self {
+        let omits_live = live.len() > SHOWN_LIVE;
+        let blocks = live.into_iter().take(SHOWN_LIVE).chain(latest).map(|block| (block.run.first(), block));
         let (mut placed, mut right, mut end) = (Vec::new(), 0, None);
         for (first, block) in blocks.collect::<BTreeMap<_, _>>() {
             let left = right + if end.is_some_and(|end| end != first) { GAP } else { 0 };
@@ -134,9 +145,9 @@ impl Picture {
         let pieces: Vec<_> = placed.iter().map(|(left, block)| Piece::new(block, *left, right, now_ms)).collect();
         let mut held = BTreeMap::<&str, Vec<&Piece>>::new();
         for piece in &pieces {
-            held.entry(&piece.node).or_default().extend((piece.mark == Mark::Live).then_some(piece));
+            held.entry(&piece.node).or_default().push(piece);
         }
-        let lanes = held.into_iter().map(|(node, live)| Lane::new(node, own == Some(node), &live)).collect();
+        let lanes = held.into_iter().map(|(node, pieces)| Lane::new(node, own, &pieces)).collect();
         Self { pieces, lanes, omits_live }
     }
 }
@@ -154,6 +165,7 @@ impl Piece {
         let age_ms = (grant.granted_at_ms > 0).then(|| now_ms.saturating_sub(grant.granted_at_ms));
         Self {
             node: if grant.label.is_empty() { "A node that is gone".to_owned() } else { grant.label.clone() },
+            holder: grant.holder,
             first: number(run.first()),
             last: number(run.end() - run.step()),
             count: number(run.count()),
@@ -168,14 +180,21 @@ impl Piece {
 }
 
 impl Lane {
-    fn new(node: &str, is_own: bool, live: &[&Piece]) -> Self {
+    fn new(node: &str, own: OwnNode<'_>, pieces: &[&Piece]) -> Self {
+        let (is_own, latest) = (own.name == node, pieces.last().map(|piece| piece.holder));
+        let (live, orphans): (Vec<&Piece>, Vec<_>) =
+            pieces.iter().filter(|piece| piece.mark == Mark::Live).partition(|piece| Some(piece.holder) == latest);
         let range = |piece: &Piece| format!("{}–{}", piece.first, piece.last);
-        let holds = match live {
+        let mut holds = match &live[..] {
             [] => String::new(),
+            _ if is_own && !own.has_ids => "has none of these IDs left".to_owned(),
             [only] => format!("holds {}", range(only)),
             [one, other] => format!("holds {} and {}", range(one), range(other)),
             [earlier @ .., last] => format!("holds {} and {} earlier blocks", range(last), earlier.len()),
         };
+        if !orphans.is_empty() {
+            holds += " (its earlier live blocks are from before a restart)";
+        }
         Self { node: node.to_owned(), is_own, holds }
     }
 }
@@ -183,7 +202,7 @@ impl Lane {
 #[cfg(test)]
 mod tests {
     use stint_idgen::IdRange;
-    use stint_idgen::allocator::{GrantId, GrantRecord, HolderId};
+    use stint_idgen::allocator::{GrantId, GrantRecord};
     use stint_model::ports::id_source::IdRun;
 
     use super::*;
@@ -197,11 +216,22 @@ mod tests {
     #[test]
     fn an_old_block_of_a_thousand_is_visible_beside_blocks_of_a_billion() {
         let latest = (1..=20).rev().map(|at| block("busy", at * 1_000_000_000, 1_000_000_000, GrantFate::Lost));
-        let picture = Picture::new(latest.collect(), vec![block("quiet", 1, 1_000, GrantFate::Live)], None, 0);
+        let picture =
+            Picture::new(latest.collect(), vec![block("quiet", 1, 1_000, GrantFate::Live)], OwnNode::default(), 0);
         let [small, large, .., last] = &picture.pieces[..] else { panic!("too few pieces") };
         assert!(small.width > 2.0 && small.width < large.width && last.x + last.width <= 100.0);
         assert!(picture.pieces.windows(2).all(|pair| pair[0].x + pair[0].width < pair[1].x));
         assert_eq!(picture.lanes[1].holds, "holds 1–1,000");
+    }
+
+    #[test]
+    fn after_a_crash_a_node_does_not_hold_its_old_blocks() {
+        let (old, mut new) = (block("a", 1, 10, GrantFate::Live), block("a", 11, 10, GrantFate::Live));
+        new.grant.holder = HolderId(2);
+        let holds =
+            |blocks, has_ids| Picture::new(blocks, Vec::new(), OwnNode { name: "a", has_ids }, 0).lanes.remove(0).holds;
+        assert_eq!(holds(vec![old.clone()], false), "has none of these IDs left");
+        assert!(holds(vec![new, old], true).starts_with("holds 11–20 (its earlier"));
     }
 
     #[test]
@@ -210,7 +240,12 @@ mod tests {
         let live = block("a", 1, 10, GrantFate::Live);
         let ended =
             [block("", 31, 10, GrantFate::Lost), block("b", 21, 10, returned(24)), block("a", 11, 10, returned(21))];
-        let picture = Picture::new(ended.into_iter().chain([live.clone()]).collect(), vec![live], Some("b"), 0);
+        let picture = Picture::new(
+            ended.into_iter().chain([live.clone()]).collect(),
+            vec![live],
+            OwnNode { name: "b", has_ids: true },
+            0,
+        );
         assert_eq!(picture.pieces.iter().map(|piece| piece.mark).collect::<Vec<_>>(), Mark::ALL);
         assert_eq!(picture.pieces[2].used.as_deref(), Some("3"));
         let lanes: Vec<_> = picture.lanes.iter().map(|lane| (&*lane.node, lane.is_own)).collect();

@@ -15,6 +15,8 @@ pub(super) struct Facts {
     pub(super) about: &'static str,
     pub(super) is_paused: bool,
     pub(super) is_used_up: bool,
+    /// If only the current period is used up: when the next one begins.
+    pub(super) restart: Option<&'static str>,
     /// How far the namespace has got.
     pub(super) position: String,
     /// Whether an ordered namespace has a window, and what is in it.
@@ -30,6 +32,8 @@ impl Facts {
         let in_window = namespace.window.and_then(|window| status.spec.id(window.next?));
         let floor = kinds::id_text(namespace.shape.as_ref(), rest.floor);
         let position = match (status.ordered, hides_counters(namespace)) {
+            // An operator who resumed at the backup's position would repeat IDs.
+            _ if namespace.paused => "It is unknown which IDs were issued after the backup.".to_owned(),
             (true, _) if status.totals.granted == 0 => format!("No ID was issued yet. They begin at {floor} or above."),
             (true, _) => format!("All IDs so far are below {}.", in_window.map_or(floor, number)),
             (false, _) if rest.left == 0 => "Nodes get no more blocks.".to_owned(),
@@ -40,8 +44,9 @@ impl Facts {
             about: about(namespace),
             is_paused: namespace.paused,
             is_used_up: rest.left == 0,
+            restart: namespace.shape.as_ref().filter(|_| status.left() > 0).and_then(kinds::restart),
             position,
-            window: status.ordered.then(|| window(namespace, rest.floor)),
+            window: (status.ordered && !namespace.paused).then(|| window(namespace, rest.floor)),
             accounts: accounts(namespace, rest.left),
             settings: settings(namespace),
         }
@@ -61,7 +66,7 @@ fn about(namespace: &NamespaceReport) -> &'static str {
 
 fn window(namespace: &NamespaceReport, floor: u64) -> String {
     match namespace.window {
-        None => "The leader hasn’t confirmed this position, nor said whether there is a window.".to_owned(),
+        None => "Whether it has a window is unknown, because the leader doesn’t answer or needs an upgrade.".to_owned(),
         Some(WindowStatus { largest: 0, .. }) => "There is no window: each request waits for a commit.".to_owned(),
         Some(WindowStatus { largest, next, .. }) => format!(
             "The leader has a window of up to {} IDs, which it commits in advance. IDs in the window now: {}. A new \
@@ -84,7 +89,7 @@ fn accounts(namespace: &NamespaceReport, left: u64) -> Vec<(&'static str, &'stat
             ("Live", "in blocks that nodes hold, issued or not", number(live)),
             ("Used", "reported as issued", number(used)),
             ("Returned", "unused, and never issued", number(returned)),
-            ("Lost", "of nodes that were silent for a week", number(lost)),
+            ("Lost", "never reported, after a crash or restore", number(lost)),
             ("Granted", "all four together", number(granted)),
         ]
     };

@@ -11,7 +11,7 @@ use stint_api::diagnosis::headroom;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
 use stint_api::http::html::form::CheckedForm;
-use stint_api::http::html::format::time;
+use stint_api::http::html::format::{number, time};
 use stint_api::http::html::layout::{Layout, Section};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
@@ -20,7 +20,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_service::cluster::Contact;
 use stint_service::decode_ids::hides_counters;
 
-use super::blocks::{Blocks, Mark};
+use super::blocks::{Blocks, Mark, OwnNode};
 use super::facts::Facts;
 use super::picker::Picker;
 use super::requests::Wanted;
@@ -40,8 +40,10 @@ struct NamespacePage<'a> {
     blocks: Blocks,
     /// Whether this node gets no new IDs from the allocators.
     is_cut_off: bool,
-    /// How long the IDs that this node has reserved last.
+    /// How many IDs this node has in reserve. `None` if it has none.
     reserved: Option<String>,
+    /// How long they last. Nodes don't measure that for the namespaces of patterns.
+    lasts: Option<String>,
     /// Whether the page shows counters, from which the IDs are computed.
     has_counters: bool,
     may_look_up: bool,
@@ -96,21 +98,31 @@ async fn render(
     visit: &Visit,
 ) -> Result<Response, Problem> {
     let layout = Layout::new(api, Some(session), Section::Ids);
-    let report = unless_silent(api.namespaces.get(&session.identity, name).await)?;
+    let report =
+        unless_silent(api.namespaces.get(&session.identity, name).await).map_err(|problem| match problem.kind() {
+            kind @ ProblemKind::NamespaceNotFound => Problem::new(kind, format!("there is no namespace `{name}` yet")),
+            _ => problem,
+        })?;
     let (node, now_ms) = (api.cluster.known(), api.clock.unix_ms());
+    let measured = node.reserved.iter().find(|it| it.from_allocators && it.namespace == *name && !it.lasts.is_zero());
+    let reserved = api.cluster.reserved(name);
+    let has_ids = reserved.map_or(measured.is_some(), |count| count > 0);
+    let own = OwnNode { name: node.node.as_deref().unwrap_or_default(), has_ids };
     let blocks = match &report {
-        Some(report) => Blocks::read(api, &session.identity, report, node.node.as_deref()).await?,
+        Some(report) => Blocks::read(api, &session.identity, report, own).await?,
         None => Blocks::None,
     };
     let has_counters = report.as_ref().map_or(name.is_links(), hides_counters);
-    let reserved = node.reserved.iter().find(|it| it.from_allocators && it.namespace == *name && !it.lasts.is_zero());
+    // The number would reveal the counter.
+    let reserved = reserved.filter(|_| layout.is_admin || !has_counters).map_or_else(|| "some".to_owned(), number);
     Ok(visit.answer(&NamespacePage {
         name,
         path: path(name),
+        is_cut_off: report.is_none() || node.contact != Some(Contact::Works),
         facts: report.map(|report| Facts::new(&report, now_ms)),
         blocks,
-        is_cut_off: node.contact != Some(Contact::Works),
-        reserved: reserved.map(|reserved| headroom(reserved.lasts)),
+        reserved: has_ids.then_some(reserved),
+        lasts: measured.map(|measured| headroom(measured.lasts)),
         has_counters,
         may_look_up: (layout.is_admin || !has_counters) && (layout.has_links || !name.is_links()),
         has_patterns: false,

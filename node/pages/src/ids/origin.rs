@@ -35,6 +35,11 @@ impl Origin {
                 facts: vec![("Status", "It will be given out later".to_owned())],
                 ..Self::default()
             },
+            Trace::Unknown => Self {
+                title: "Not known after the restore".to_owned(),
+                facts: vec![("Status", "It may have been given out after the backup".to_owned())],
+                ..Self::default()
+            },
             Trace::Granted { grant, run, state } => Self::granted(decoded.counter.unwrap_or(id), &grant, run, state),
             Trace::Forgotten { before_ms } => Self {
                 title: format!("From {} or earlier", day(UnixMs::from_clock(before_ms))),

@@ -164,7 +164,12 @@ impl ReservedIds {
     /// Whether the reserved IDs will run out soon. Small blocks last only seconds, which is fine while new blocks
     /// arrive.
     pub fn are_few(&self) -> bool {
-        self.is_starved && self.lasts < MIN_HEADROOM
+        self.is_starved && self.end_soon()
+    }
+
+    /// Whether the reserved IDs would run out soon without a new block.
+    pub fn end_soon(&self) -> bool {
+        self.lasts < MIN_HEADROOM
     }
 }
 
@@ -305,7 +310,9 @@ impl Overview {
         let behind = names(|member| matches!(member.state, MemberState::Follows { behind } if behind > MAX_BEHIND));
         let (spare, links_last) = (self.spare_allocators(), self.links_last_without_allocators());
         let mut findings = Vec::new();
-        if !down.is_empty() {
+        // The warning of a further failure makes no sense beside the finding that the majority is gone.
+        let is_outage = matches!(self.contact, Some(Contact::Lost(_))) && 2 * down.len() >= voters().count();
+        if !down.is_empty() && !is_outage {
             findings.push(Finding::AllocatorsDown { names: down, spare, links_last });
         }
         if !behind.is_empty() {

@@ -86,7 +86,7 @@ impl Overview {
     fn ids(&self, contact: &Contact) -> Works {
         if *contact != Contact::Works {
             let has_some = self.worker == Some(Ok(())) || self.namespaces().any(|reserved| !reserved.lasts.is_zero());
-            if has_some {
+            if has_some || self.tenants_with_ids > 0 {
                 Works::Partly("only reserved IDs are left, and ordered namespaces have none")
             } else {
                 Works::No

@@ -19,6 +19,22 @@ const INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Traffic {
     normal: Mutex<Tally>,
     ordered: Mutex<Tally>,
+    clock: Mutex<Stopwatch>,
+}
+
+/// Counts the time in which this process runs, so that Ctrl-Z is no pause of the cluster.
+#[derive(Default)]
+struct Stopwatch {
+    elapsed: Duration,
+    last_read: Option<Instant>,
+}
+
+impl Stopwatch {
+    /// Must be called at each [`INTERVAL`].
+    fn read(&mut self, now: Instant) -> Duration {
+        self.elapsed += self.last_read.replace(now).map_or(Duration::ZERO, |last| now - last).min(2 * INTERVAL);
+        self.elapsed
+    }
 }
 
 /// What has come from one namespace.
@@ -31,7 +47,7 @@ struct Tally {
     twice: u64,
     out_of_order: u64,
     /// When the first request after the last ID was sent.
-    waits_since: Option<Instant>,
+    waits_since: Option<Duration>,
     longest_pause: Duration,
 }
 
@@ -44,21 +60,30 @@ impl Traffic {
     pub(super) async fn draw(&self, members: &[SingleIds]) -> Infallible {
         let keep_drawing = async |member: &SingleIds, namespace, tally: &Mutex<Tally>| -> Infallible {
             loop {
-                let before = tally.lock().begin(Instant::now());
+                let before = tally.lock().begin(self.now());
                 if let Some(id) = member.next(namespace).await {
-                    tally.lock().add(before, id, Instant::now());
+                    tally.lock().add(before, id, self.now());
                 }
                 sleep(INTERVAL).await;
             }
         };
         let both = |member| [keep_drawing(member, NORMAL, &self.normal), keep_drawing(member, ORDERED, &self.ordered)];
-        join_all(members.iter().flat_map(both)).await;
-        std::future::pending().await
+        let keep_time = async {
+            loop {
+                sleep(INTERVAL).await;
+                self.now();
+            }
+        };
+        tokio::join!(keep_time, join_all(members.iter().flat_map(both))).0
+    }
+
+    fn now(&self) -> Duration {
+        self.clock.lock().read(Instant::now())
     }
 
     /// The results so far, in less than 80 characters.
     pub(super) fn summary(&self) -> String {
-        let (normal, ordered, now) = (self.normal.lock(), self.ordered.lock(), Instant::now());
+        let (normal, ordered, now) = (self.normal.lock(), self.ordered.lock(), self.now());
         format!(
             "{} IDs, {} twice, {} out of order. Longest pause {:.1} s (ordered: {:.1} s)",
             number(normal.count + ordered.count),
@@ -71,12 +96,12 @@ impl Traffic {
 }
 
 impl Tally {
-    fn begin(&mut self, now: Instant) -> HighestBefore {
+    fn begin(&mut self, now: Duration) -> HighestBefore {
         self.waits_since.get_or_insert(now);
         HighestBefore(self.highest)
     }
 
-    fn add(&mut self, HighestBefore(before): HighestBefore, id: u64, now: Instant) {
+    fn add(&mut self, HighestBefore(before): HighestBefore, id: u64, now: Duration) {
         let (word, bit) = (self.seen.entry(id / 64).or_default(), 1 << (id % 64));
         self.twice += u64::from(*word & bit != 0);
         *word |= bit;
@@ -88,8 +113,8 @@ impl Tally {
     }
 
     /// The longest time in which no member had an ID, including a pause that still lasts.
-    fn longest_pause(&self, now: Instant) -> Duration {
-        self.waits_since.map_or(Duration::ZERO, |since| now - since).max(self.longest_pause)
+    fn longest_pause(&self, now: Duration) -> Duration {
+        self.waits_since.map_or(Duration::ZERO, |since| now.saturating_sub(since)).max(self.longest_pause)
     }
 }
 
@@ -99,7 +124,7 @@ mod tests {
 
     #[test]
     fn repeats_and_a_wrong_order_are_counted_but_not_overlapping_requests() {
-        let (mut tally, now) = (Tally::default(), Instant::now());
+        let (mut tally, now) = (Tally::default(), Duration::ZERO);
         let overlapping = [tally.begin(now), tally.begin(now)];
         tally.add(overlapping[0], 69, now);
         tally.add(overlapping[1], 5, now);
@@ -112,9 +137,17 @@ mod tests {
     }
 
     #[test]
+    fn the_stopwatch_leaves_out_a_suspension() {
+        let (mut clock, start) = (Stopwatch::default(), Instant::now());
+        assert_eq!(
+            [0, 1, 600].map(|ticks| clock.read(start + ticks * INTERVAL)),
+            [0, 1, 3].map(|ticks| ticks * INTERVAL)
+        );
+    }
+
+    #[test]
     fn a_pause_lasts_from_the_first_failed_request_to_the_next_id() {
-        let (mut tally, start) = (Tally::default(), Instant::now());
-        let at = |second| start + Duration::from_secs(second);
+        let (mut tally, at) = (Tally::default(), Duration::from_secs);
         tally.begin(at(1));
         let retry = tally.begin(at(2));
         assert_eq!(tally.longest_pause(at(3)).as_secs(), 2);

@@ -90,6 +90,7 @@ struct IdForms {
 /// - `unused`: its node stopped without issuing it, and it will never be issued
 /// - `lost`: its node was lost, and the ID was issued or never will be
 /// - `forgotten`: it was granted or skipped long ago, and the details are no longer on record
+/// - `unknown`: the namespace is paused after a restore, and the ID may have been issued after the backup
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 enum IdStatus {
@@ -103,6 +104,8 @@ enum IdStatus {
     Lost,
     /// It was granted or skipped long ago. The details are no longer on record.
     Forgotten,
+    /// It may have been issued after the backup that was restored.
+    Unknown,
 }
 
 /// A block of IDs that was granted to a node.
@@ -163,6 +166,7 @@ impl DecodedIdResponse {
         let body = Self { id, namespace, code, counter, status: None, grant: None, before: None, snowflake: None };
         match decoded.trace {
             Trace::NotIssued => Self { status: Some(IdStatus::NotIssued), ..body },
+            Trace::Unknown => Self { status: Some(IdStatus::Unknown), ..body },
             Trace::Granted { grant, run, state } => {
                 let status = match state {
                     IdState::Granted => IdStatus::Granted,
