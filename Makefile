@@ -1,18 +1,24 @@
 # The targets that people and CI use. The line with `##` above a target is its description, which `make` prints.
 
-.PHONY: help run tidy quick test test-interop test-loadtest lint lint-files checks verify fix tools tools-interop up down smoke docs chart package \
-	bench sizes instructions chaos chaos-short fuzz sim sim-faults loadtest billion
+.PHONY: help run tidy quick test test-slow test-interop test-loadtest lint lint-files checks verify fix tools tools-interop up down smoke docs chart package \
+	bench sizes instructions chaos chaos-short fuzz sim sim-faults explore loadtest billion
 
 CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 # The unit tests that start Postgres or Redis have one of these in their names.
 WITHOUT_SERVERS = --skip postgres --skip redis --skip conformance::fallback --skip limits::shared
+# `test` skips the tests with one of these in their names, and `test-slow` runs exactly those.
+SLOW = every_seed_keeps_every_invariant _of_each_release_ _of_each_earlier_release_ \
+	$(patsubst %,accidents::%::,diagnosis large_rows losses postgres stuck_log) \
+	$(patsubst %,cluster::%::,clocks health identity lost members older_data settings sickness tls) \
+	$(patsubst %,data_path::%::,changes connecting managed privileges redis_services refusals shared_cache shared_redis slow sources stuck timelines)
 # These tests often wait for servers, so more of them run at once than there are cores. Still more would be no faster.
 # `test-interop` runs one test for each core, because a browser or the clients in five languages keep several
 # processes busy.
-quick test test-loadtest: export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
+quick test test-slow test-loadtest explore: export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
 # The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.
 IN_MEMORY = $(shell [ -z "$$TMPDIR" ] && [ "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -gt 4000000 ] 2>/dev/null && \
 	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
+CARGO_TEST = $(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test
 
 ## Lists the targets. This is what `make` does without a target.
 help:
@@ -36,9 +42,14 @@ quick:
 	cargo test --quiet --workspace --exclude stint-loadtest --exclude stint-allocator \
 		--lib --test reader --test tidy --test stint_allocator -- $(WITHOUT_SERVERS) $(ONLY)
 
-## Installs Postgres, Redis and libfaketime if they are missing, and runs `cargo test`. Some tests: ONLY=links::  More data: LONG=1
+## Installs Postgres, Redis and libfaketime if they are missing, and runs all but the slow tests. Any test, slow or not: ONLY=links::  More data: LONG=1
 test: tools
-	$(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
+	@$(CARGO_TEST) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY),-- $(SLOW:%=--skip=%))
+	@$(if $(ONLY),:,echo 'All passed. `make test-slow` runs the rest from the same build: more faults, the simulation, and older releases.')
+
+## Runs the tests that `make test` leaves out. Both together are `cargo test`.
+test-slow: tools
+	@$(CARGO_TEST) --tests -- $(or $(ONLY),$(SLOW))
 
 ## Installs Chromium, nginx, PgBouncer, Patroni, Prometheus and other languages, and tests Stint with them. Takes ONLY too.
 test-interop: tools-interop
@@ -71,11 +82,11 @@ checks:
 	.ci/package --quick
 	$(MAKE) chaos-short
 
-## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim`, `checks` and `instructions`.
+## Checks what must hold before a change is merged: `lint`, `test` and `test-slow` with LONG=1 and 200 seeds, `checks` and `instructions`.
 verify:
 	$(MAKE) lint
 	$(MAKE) test LONG=1
-	$(MAKE) sim
+	STINT_SIM_SEEDS=$(or $(SEEDS),200) $(MAKE) test-slow LONG=1
 	$(MAKE) checks
 	$(MAKE) instructions
 
@@ -89,6 +100,10 @@ fix:
 ## Simulates a cluster of allocators with 200 seeds for safety, 200 for liveness and 40 for order. More: make sim SEEDS=2000
 sim:
 	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test --test sim every_seed_keeps_every_invariant -- --exact --nocapture
+
+## Runs the properties and the simulation with new seeds, and says how to repeat a failure. Takes SEEDS too.
+explore:
+	@.ci/explore $(SEED)
 
 ## Checks that the simulation finds bugs, by adding known ones to the allocators one at a time.
 sim-faults:

@@ -57,7 +57,8 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
-      - uses: ./.github/actions/rust
+      # What a newcomer gets from rust-toolchain.toml. The other jobs pin their compiler.
+      - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt
       # In a container, because the runner has Postgres and much else.
       - env:
           IMAGE: ${{ matrix.image }}

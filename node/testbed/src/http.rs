@@ -13,6 +13,8 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::{Value, json};
 
+use crate::unless_hung;
+
 /// How long an idle connection is reused. Stint closes it after `http.header_timeout`, 30 s by default, and a request
 /// that is sent at that moment fails.
 const MAX_IDLE: Duration = Duration::from_secs(10);
@@ -61,8 +63,9 @@ impl Client {
 
     /// Sends a request. Returns `None` if the connection breaks.
     pub async fn try_send(&self, request: Request<Body>) -> Option<Response> {
-        let (parts, body) = self.http.request(request).await.ok()?.into_parts();
-        let body = body.collect().await.ok()?.to_bytes();
+        let uri = request.uri().clone();
+        let (parts, body) = unless_hung(&uri, self.http.request(request)).await.ok()?.into_parts();
+        let body = unless_hung(&uri, body.collect()).await.ok()?.to_bytes();
         Some(Response { status: parts.status, headers: parts.headers, body })
     }
 
@@ -86,7 +89,7 @@ impl Client {
 
     /// Sends a request, and returns once the headers have arrived. The caller reads the body.
     pub async fn begin(&self, request: Request<Body>) -> http::Response<Incoming> {
-        self.http.request(request).await.expect("the server answers")
+        unless_hung(request.uri().clone(), self.http.request(request)).await.expect("the server answers")
     }
 
     /// A request to this server, with the key if there is one.

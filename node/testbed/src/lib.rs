@@ -24,6 +24,18 @@ use std::time::{Duration, SystemTime};
 /// How long a test waits before it fails. Successful tests don't reach this limit.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
+/// After this time, a single request or attempt counts as hung. A browser's script may take two minutes.
+pub const HUNG_AFTER: Duration = Duration::from_mins(3);
+
+/// Fails the test if `work` hangs.
+pub fn unless_hung<T>(what: impl Display, work: impl Future<Output = T>) -> impl Future<Output = T> {
+    let work = Box::pin(work);
+    async move {
+        let ended = tokio::time::timeout(HUNG_AFTER, work).await;
+        ended.unwrap_or_else(|_| panic!("hung for {HUNG_AFTER:?}, waiting for: {what}"))
+    }
+}
+
 /// Waits until `condition` holds.
 pub async fn eventually<F: Future<Output = bool>>(what: impl Display, mut condition: impl FnMut() -> F) {
     wait_for(what, async || condition().await.then_some(())).await;
@@ -34,7 +46,7 @@ pub async fn wait_for<T>(what: impl Display, mut attempt: impl AsyncFnMut() -> O
     let started = tokio::time::Instant::now();
     loop {
         let asked = tokio::time::Instant::now();
-        if let Some(value) = attempt().await {
+        if let Some(value) = unless_hung(what.to_string(), attempt()).await {
             return value;
         }
         assert!(started.elapsed() < DEADLINE, "timed out after {DEADLINE:?}, waiting for: {what}");

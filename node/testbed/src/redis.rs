@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::{free_port, pause_briefly};
+use crate::{HUNG_AFTER, free_port, pause_briefly};
 
 /// A shell script that controls a Redis server with commands from stdin, such as `start` and `kill`. `start` waits
 /// until the previous server has ended. When stdin closes, the script stops the server and removes its files.
@@ -169,12 +169,15 @@ impl Redis {
 
     /// Executes a command and returns the output of redis-cli.
     pub fn ask(&self, command: &[&str]) -> String {
-        let output = self.cli().args(command).output().expect("redis-cli is installed: `make tools`");
+        let output = self.cli().args(command).output().expect("coreutils are installed");
+        assert_ne!(output.status.code(), Some(127), "redis-cli is missing: run `make tools`");
+        assert_ne!(output.status.code(), Some(124), "hung for {HUNG_AFTER:?}, waiting for: {command:?}");
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
     fn cli(&self) -> Command {
-        let mut cli = Command::new("redis-cli");
+        let mut cli = Command::new("timeout");
+        cli.args([&HUNG_AFTER.as_secs().to_string(), "redis-cli"]);
         // If the server needs no password, redis-cli only prints a warning.
         cli.args(["-h", "127.0.0.1", "-p", &self.port.to_string()]).stderr(Stdio::null());
         cli

@@ -96,7 +96,7 @@ fn table(prefix: &str, runner: &mut TestRunner) -> String {
 
 #[tokio::test]
 async fn a_dry_run_predicts_which_rows_an_import_into_an_empty_stint_refuses() {
-    let (node, mut runner, mut further_names) = (start().await, TestRunner::deterministic(), 0);
+    let (node, mut runner, mut further_names) = (start().await, TestRunner::default(), 0);
     for (case, jobs) in ["1", "3", "4000"].into_iter().cycle().take(18).enumerate() {
         // Each case has names of its own, so the server is empty for it.
         let file = table(&format!("case{case}-"), &mut runner);

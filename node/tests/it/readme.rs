@@ -45,7 +45,7 @@ async fn after_the_quick_start_the_examples_give_the_answers_that_they_show() {
     // The test uses a free port instead of the default one.
     let default = format!("http://{}", between(&read("node/config/config.default.toml"), "\nlisten = \"", "\""));
     assert!(read("README.md").contains(&format!("open <{default}>")), "the quick start must name {default}");
-    let examples = block("Examples").replace(&format!("{default}/"), &format!("{}/", program.base));
+    let examples = block("Your first ID and link").replace(&format!("{default}/"), &format!("{}/", program.base));
     assert_eq!(examples.matches("http://").count(), examples.matches(&program.base).count(), "{examples}");
 
     let output = String::from_utf8(shell(&examples, dir.path(), &[]).await.stdout).unwrap();

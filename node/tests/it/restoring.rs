@@ -78,7 +78,7 @@ async fn a_former_name_does_not_take_the_code_of_a_later_row() {
 #[tokio::test]
 async fn after_any_creates_renames_and_deletes_every_url_leads_where_it_led() {
     let steps = prop::collection::vec((0..8, any::<bool>(), "(a|b-|c/)[2-9x-z]", any::<prop::sample::Index>()), 120);
-    let mut runner = TestRunner::deterministic();
+    let mut runner = TestRunner::default();
     for jobs in ["1", "7", "4000"] {
         let site = Site::start().await;
         let (mut paths, mut names) = (Vec::<String>::new(), Vec::new());

@@ -23,7 +23,7 @@ pub(crate) async fn shell(commands: &str, dir: &Path, environment: &[(&str, &str
     let mut shell = Command::new("sh");
     shell.args(["-e", "-c", commands]).current_dir(dir).kill_on_drop(true);
     shell.env_clear().env("PATH", path).envs(environment.iter().copied());
-    let output = shell.output().await.expect("there is a shell");
+    let output = stint_testbed::unless_hung(commands, shell.output()).await.expect("there is a shell");
     assert!(output.status.success(), "{commands}\n{}", String::from_utf8_lossy(&output.stderr));
     output
 }

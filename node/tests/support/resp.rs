@@ -1,6 +1,7 @@
 //! A client for the Redis protocol that shows answers as they are.
 
 use serde_json::Value;
+use stint_testbed::unless_hung;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
@@ -41,12 +42,16 @@ impl RespClient {
 
     /// Sends bytes. If the connection is closed, the next answer is empty.
     pub(crate) async fn send(&mut self, bytes: &[u8]) {
-        let _ = self.0.write_all(bytes).await;
+        let _ = unless_hung("the Redis port to read", self.0.write_all(bytes)).await;
     }
 
     /// Reads a whole answer, such as `*2 :1 $2 hi`, with spaces between its lines, and with escapes in bulk strings. It
     /// is empty if the connection is closed.
     pub(crate) async fn answer(&mut self) -> String {
+        unless_hung("an answer on the Redis port", self.read_answer()).await
+    }
+
+    async fn read_answer(&mut self) -> String {
         let (mut lines, mut missing) = (Vec::new(), 1);
         while missing > 0 {
             let mut line = String::new();

@@ -34,7 +34,7 @@ fn every_seed_keeps_every_invariant() {
     let count = seeds::configured_count().unwrap_or(SEEDS);
     let for_liveness = world::FIRST_FOR_LIVENESS..world::FIRST_FOR_LIVENESS + count;
     let for_order = world::FIRST_FOR_ORDER..world::FIRST_FOR_ORDER + count.div_ceil(5);
-    seeds::all((1..=count).chain(for_order).chain(for_liveness), |seed| {
+    seeds::all((1..=count).chain(for_order).chain(for_liveness).map(|seed| seed + seeds::offset()), |seed| {
         println!("{}", seeds::run_in_child(seed)?);
         Ok(())
     });

@@ -16,6 +16,7 @@ use crate::world;
 const TEST: &str = "every_seed_keeps_every_invariant";
 const SEED: &str = "STINT_SIM_SEED";
 const SEEDS: &str = "STINT_SIM_SEEDS";
+const OFFSET: &str = "STINT_SIM_OFFSET";
 const TRACE: &str = "STINT_SIM_TRACE";
 
 /// How many seeds run at the same time.
@@ -29,6 +30,11 @@ pub(crate) fn own_seed() -> Option<u64> {
 /// The configured number of seeds, if there is one.
 pub(crate) fn configured_count() -> Option<u64> {
     number(SEEDS)
+}
+
+/// How many seeds of each kind to leave out before the first one.
+pub(crate) fn offset() -> u64 {
+    number(OFFSET).unwrap_or(0)
 }
 
 fn number(name: &str) -> Option<u64> {

@@ -42,6 +42,11 @@ async fn ids_rise_in_the_order_of_the_requests_through_frozen_cut_off_and_return
         let before = history.answers();
         eventually("more IDs", || async { history.answers() > before + 100 }).await;
         history.record(next_id(&rare)).await;
+        eventually("an ID that was committed before its request, and so is from a window", || async {
+            let floor = busy.client().get("/api/v1/namespaces/orders").await.json()["floor"].as_u64();
+            next_id(&busy).await.zip(floor).is_some_and(|(id, floor)| id < floor)
+        })
+        .await;
     };
     let faults = async {
         progress().await;

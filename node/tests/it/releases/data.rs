@@ -51,19 +51,26 @@ struct Exchange {
 }
 
 #[test]
-fn the_dev_directory_of_each_release_opens_whole() {
-    for_each(releases(), async |release| {
-        let dir = tempfile::tempdir().unwrap();
-        unpack(&release.join("dev.tar.gz"), dir.path());
-        let settings = [("http.public_url", PUBLIC_URL), ("clicks.keep_days", KEEP_DAYS)];
-        let node = open(dir.path(), &settings, false).await.unwrap();
-        let client = Client::new(format!("http://{}", node.address), Some(ADMIN_KEY));
-        let answers = answers(&release.join("dev.json.gz"));
-        replay(&client, &answers.exchanges).await;
-        check_next_ids(&client, &answers).await;
-        check_new_link(&client, "dev").await;
-        assert!(node.stop().await);
-    });
+fn the_dev_directory_of_the_latest_release_opens_whole() {
+    for_each(std::iter::once(latest()), open_dev_directory);
+}
+
+#[test]
+fn the_dev_directory_of_each_earlier_release_opens_whole() {
+    for_each(releases().filter(|release| *release != latest()), open_dev_directory);
+}
+
+async fn open_dev_directory(release: &Path) {
+    let dir = tempfile::tempdir().unwrap();
+    unpack(&release.join("dev.tar.gz"), dir.path());
+    let settings = [("http.public_url", PUBLIC_URL), ("clicks.keep_days", KEEP_DAYS)];
+    let node = open(dir.path(), &settings, false).await.unwrap();
+    let client = Client::new(format!("http://{}", node.address), Some(ADMIN_KEY));
+    let answers = answers(&release.join("dev.json.gz"));
+    replay(&client, &answers.exchanges).await;
+    check_next_ids(&client, &answers).await;
+    check_new_link(&client, "dev").await;
+    assert!(node.stop().await);
 }
 
 #[test]
@@ -104,36 +111,43 @@ fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
 }
 
 #[test]
-fn the_database_and_the_allocators_of_each_release_open_whole() {
-    for_each(releases(), async |release| {
-        let (database, redis) = (migrated_dump(&release.join("postgres.sql.gz")).await, Redis::start());
-        let _lock = recorded_addresses();
-        let mut cluster = start_allocators(&release.join("allocators.tar.gz")).await;
-        let redis_url = redis.url();
-        let settings = [
-            ("DATABASE_URL", database.as_str()),
-            ("REDIS_URL", redis_url.as_str()),
-            ("STINT_CODE_KEY", CODE_KEY),
-            ("STINT_HTTP__PUBLIC_URL", PUBLIC_URL),
-            ("STINT_CLICKS__KEEP_DAYS", KEEP_DAYS),
-        ];
-        let check_node = async |(number, source)| {
-            let node = cluster.serve_links_with(&["--ids", source], number, &settings).await;
-            ready(&node).await;
-            if number == 1 {
-                let answers = answers(&release.join("fleet.json.gz"));
-                replay(&node.client(), &answers.exchanges).await;
-                check_next_ids(&node.client(), &answers).await;
-            }
-            check_new_link(&node.client(), source).await;
-            node.kill().await;
-        };
-        check_node((1, "raft")).await;
-        in_parallel(3, [(2, "postgres"), (3, "redis"), (4, "snowflake")], check_node).await;
-        for node_id in 1..=3 {
-            cluster.take(node_id).kill().await;
+fn the_database_and_the_allocators_of_the_latest_release_open_whole() {
+    for_each(std::iter::once(latest()), open_fleet);
+}
+
+#[test]
+fn the_database_and_the_allocators_of_each_earlier_release_open_whole() {
+    for_each(releases().filter(|release| *release != latest()), open_fleet);
+}
+
+async fn open_fleet(release: &Path) {
+    let (database, redis) = (migrated_dump(&release.join("postgres.sql.gz")).await, Redis::start());
+    let _lock = recorded_addresses();
+    let mut cluster = start_allocators(&release.join("allocators.tar.gz")).await;
+    let redis_url = redis.url();
+    let settings = [
+        ("DATABASE_URL", database.as_str()),
+        ("REDIS_URL", redis_url.as_str()),
+        ("STINT_CODE_KEY", CODE_KEY),
+        ("STINT_HTTP__PUBLIC_URL", PUBLIC_URL),
+        ("STINT_CLICKS__KEEP_DAYS", KEEP_DAYS),
+    ];
+    let check_node = async |(number, source)| {
+        let node = cluster.serve_links_with(&["--ids", source], number, &settings).await;
+        ready(&node).await;
+        if number == 1 {
+            let answers = answers(&release.join("fleet.json.gz"));
+            replay(&node.client(), &answers.exchanges).await;
+            check_next_ids(&node.client(), &answers).await;
         }
-    });
+        check_new_link(&node.client(), source).await;
+        node.kill().await;
+    };
+    check_node((1, "raft")).await;
+    in_parallel(3, [(2, "postgres"), (3, "redis"), (4, "snowflake")], check_node).await;
+    for node_id in 1..=3 {
+        cluster.take(node_id).kill().await;
+    }
 }
 
 #[test]
@@ -200,6 +214,13 @@ fn releases() -> impl Iterator<Item = PathBuf> {
     let releases: Vec<_> = entries.filter(|path| path.is_dir()).collect();
     assert!(releases.len() >= 2, "{releases:?}");
     releases.into_iter()
+}
+
+/// The directory of the last release in the manual's table of formats.
+fn latest() -> PathBuf {
+    let manual =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/releases.md")).unwrap();
+    releases().max_by_key(|release| manual.find(release.file_name().unwrap().to_str().unwrap()).unwrap()).unwrap()
 }
 
 /// Tests two releases at a time. Each runs in a thread with its name, which the message of a failure shows.

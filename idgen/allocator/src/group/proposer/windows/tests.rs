@@ -49,7 +49,6 @@ impl Leader {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
     #[test]
     fn ids_are_consecutive_and_a_window_is_no_larger_than_its_limit_or_the_issued_ids(
         batches in prop::collection::vec(prop::collection::vec(prop_oneof![9 => 1..40_u64, 1 => 1..200_000_u64], 1..5), 20)

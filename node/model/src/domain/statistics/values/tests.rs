@@ -162,11 +162,7 @@ fn two_hundred_campaigns_with_five_sources_are_exact_and_crowd_out_nothing() {
 }
 
 proptest::proptest! {
-    #![proptest_config(proptest::test_runner::Config {
-        cases: 24,
-        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-        ..Default::default()
-    })]
+    #![proptest_config(proptest::test_runner::Config::with_cases(24))]
     #[test]
     fn a_reported_figure_is_exact_or_marked_as_cut(
         draws in vec(proptest::array::uniform3(0..10_000_usize), 1..2500),
