@@ -101,7 +101,7 @@ fix:
 sim:
 	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test --test sim every_seed_keeps_every_invariant -- --exact --nocapture
 
-## Runs the properties and the simulation with new seeds, and says how to repeat a failure. Takes SEEDS too.
+## Runs the properties and the simulation with new seeds, and says how to repeat a failure. A given seed: SEED=4711  More runs: SEEDS=2000
 explore:
 	@.ci/explore $(SEED)
 

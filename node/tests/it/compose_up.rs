@@ -14,7 +14,7 @@ async fn clone_with_umask(umask: &str) -> TempDir {
     let copy = "umask $MASK && mkdir bin && printf %s \"$DOCKER\" >bin/docker && chmod +x bin/docker
         tar -C \"$ROOT\" -c --exclude=secrets --exclude=backups --exclude=tls --exclude=.env compose dashboards loadtest/data |
           tar -x --no-same-permissions --no-same-owner
-        git init -q . && git add compose && git -c user.name=test -c user.email=test@example.com commit -qm test";
+        git init -q . && git add . && git -c user.name=test -c user.email=test@example.com commit -qm test";
     shell(
         copy,
         dir.path(),
@@ -37,7 +37,10 @@ async fn unreadable_files_are_refused_with_a_cure_and_then_the_build_prints_its_
     assert!(said.contains("umask") && said.lines().count() == 1, "{said}");
     let cure = said.split_once("run: ").unwrap().1;
 
-    let said = refusal(&dir, &format!("{cure}install -m 600 /dev/null compose/nginx/notes")).await;
+    let said =
+        refusal(&dir, &format!("install -m 600 /dev/null compose/nginx/key\n{cure}chmod 600 dashboards/README.md"))
+            .await;
+    assert_eq!(shell("stat -c %a compose/nginx/key compose/files", dir.path(), &[]).await.stdout, b"600\n755\n");
     let commit = String::from_utf8(shell("git rev-parse HEAD", dir.path(), &[]).await.stdout).unwrap();
     assert!(
         said.contains(&format!("build --build-arg REVISION={} shortener\nno space left\n", commit.trim())),

@@ -8,24 +8,19 @@ use futures_util::FutureExt as _;
 
 use crate::support::{Client, RespClient, eventually, shell};
 
-#[tokio::test(start_paused = true)]
-#[should_panic(expected = "hung for 180s, waiting for: a sign")]
-async fn a_condition_that_hangs_fails_its_test() {
-    eventually("a sign", std::future::pending).await;
+/// What `work` was waiting for when it was given up.
+async fn hung_at(work: impl Future) -> String {
+    let panic = AssertUnwindSafe(work).catch_unwind().await.err().unwrap().downcast::<String>().unwrap();
+    panic.strip_prefix("hung for 180s, waiting for: ").expect(&panic).to_owned()
 }
 
 #[tokio::test(start_paused = true)]
-#[should_panic(expected = "hung for 180s, waiting for: http://127.0.0.1:")]
-async fn a_silent_http_server_fails_its_test() {
+async fn a_condition_or_a_server_that_hangs_fails_its_test() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    Client::new(format!("http://{}", silent.local_addr().unwrap()), None).try_get("/").await;
-}
-
-#[tokio::test(start_paused = true)]
-#[should_panic(expected = "hung for 180s")]
-async fn a_silent_redis_port_fails_its_test() {
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    RespClient::signed_in(&silent.local_addr().unwrap().to_string(), "key").await;
+    let address = silent.local_addr().unwrap().to_string();
+    assert_eq!(hung_at(eventually("a sign", std::future::pending)).await, "a sign");
+    assert!(hung_at(Client::new(format!("http://{address}"), None).try_get("/")).await.contains(&address));
+    assert!(hung_at(RespClient::signed_in(&address, "key")).await.contains("Redis port"));
 }
 
 /// The tests of this program that `make` would run with these arguments.
