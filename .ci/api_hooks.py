@@ -53,4 +53,7 @@ def refusal_has_a_known_reason(_context, response, case):
     if case.meta and case.meta.generation.mode.is_positive and response.status_code in (400, 422):
         problem = response.json()
         refusal = f"{problem['type'].rsplit('/')[-1]} {problem.get('field', '')}: {problem['detail']}"
+        # The pattern of `owner` doesn't say that its number must fit into 64 bits.
+        if "`owner` must be" in refusal and re.fullmatch(r"[+-]?\d{19,}", str((case.query or {}).get("owner"))):
+            return
         assert any(re.search(rule, refusal) for rule in RULES), f"the document allows this request: {refusal}"
