@@ -27,7 +27,12 @@ async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
             let found = at(path).join(found).unwrap();
             if found.as_str().starts_with(&format!("http://{address}")) {
                 assert!(found.path().starts_with("/s/"), "{path} leads to {found}");
-                assert_eq!(open(&found).await.status, 200, "{path} leads to {found}");
+                let mut reached = open(&found).await;
+                if found.path().starts_with("/s/ui/") {
+                    assert!(reached.header("location").starts_with("/s/login"), "{found}: {reached:?}");
+                    reached = open(&at(reached.header("location"))).await;
+                }
+                assert_eq!(reached.status, 200, "{path} leads to {found}");
             }
         }
     }
