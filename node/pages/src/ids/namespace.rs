@@ -113,8 +113,9 @@ async fn render(
         None => Blocks::None,
     };
     let has_counters = report.as_ref().map_or(name.is_links(), hides_counters);
-    // The number would reveal the counter.
-    let reserved = reserved.filter(|_| layout.is_admin || !has_counters).map_or_else(|| "some".to_owned(), number);
+    // The number would reveal the counter. Without a report, any namespace may have one.
+    let shows_reserve = layout.is_admin || (report.is_some() && !has_counters);
+    let reserved = reserved.filter(|_| shows_reserve).map_or_else(|| "some".to_owned(), number);
     Ok(visit.answer(&NamespacePage {
         name,
         path: path(name),
