@@ -115,6 +115,10 @@ def restore_fleet(network: Network, backup: Guide, visitor: Visitor, kept: str) 
     restore = backup.commands("restore a fleet")
     expect_refusal(admin, addresses + restore, "/var/backups/stint/stint.dump")
     assert "example.com/lost" in admin.run(addresses + "psql stint -Atc 'TABLE links'"), "a damaged dump was restored"
+    # Another role's session, such as that of a monitor.
+    as_node = "PGUSER=stint PGPASSWORD=$(cat /etc/stint/node_password)"
+    admin.run(f"{addresses}{as_node} setsid -f psql stint -c 'SELECT pg_sleep(120)' >/dev/null 2>&1 </dev/null")
+    admin.wait_for(addresses + "psql postgres -Atc 'SELECT usename FROM pg_stat_activity' | grep -x stint")
     refused = admin.attempt(f"{addresses}REDIS_URL=redis://:wrong@cache-1\n{restore}")
     assert refused.returncode and "WRONGPASS" in refused.stderr, refused
     # Stint also accepts a URL without a user name.
