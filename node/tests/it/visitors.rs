@@ -62,6 +62,8 @@ async fn bots_use_up_no_visit_and_libraries_use_one_but_only_people_count_as_cli
         "curl/8.14.1",
         "Wget/1.25.0",
         "stint-loadtest/0.1.0",
+        "Mozilla/5.0 (iPhone) Mobile/15E148 Instagram 312.0.1 (iPhone14,5; iOS 17_2; en_IR@calendar=gregorian; en)",
+        "Mozilla/5.0 (iPhone) Mobile/15E148 [FBAN/FBIOS;FBLC/ar_EG@numbers=latn;rg=egzzzz]",
         "Health/7 CFNetwork/3826 Darwin/24.0",
         "Mozilla/5.0 (Linux; Android 13) Chrome/111.0.0.0 Mobile Safari/537.36 (Ecosia android@111.0.5563.116)",
         "Mozilla/5.0 (iPhone; CPU iPhone OS 18_7 like Mac OS X) Mobile/15E148 Safari/604.1 (Ecosia ios@10.2.1.2140)",

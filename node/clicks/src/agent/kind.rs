@@ -148,12 +148,13 @@ fn is_viber_preview(lower: &str) -> bool {
     lower.contains("viber") && !(lower.starts_with("mozilla/") && lower.contains(" viber/"))
 }
 
-/// Whether there is an `@` that no version follows. Browsers and apps send `Ecosia android@111.0.5563.116`, and crawlers
-/// `me@163.com` or `me@example dot com`.
+/// Whether there is an `@` that neither a version nor a locale's keyword follows. Browsers and apps send
+/// `Ecosia android@111.0.5563.116` or `en_IR@calendar=gregorian`, and crawlers `me@163.com` or `me@example dot com`.
 fn has_mail_address(text: &str) -> bool {
     text.split('@').skip(1).any(|rest| {
         let word = rest.split(|it: char| !it.is_alphanumeric() && !"-._".contains(it)).next().unwrap_or_default();
-        !word.split('.').all(|part| part.starts_with(|it: char| it.is_ascii_digit()))
+        let is_keyword = !word.contains('.') && rest[word.len()..].starts_with('=');
+        !is_keyword && !word.split('.').all(|part| part.starts_with(|it: char| it.is_ascii_digit()))
     })
 }
 
