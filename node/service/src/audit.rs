@@ -15,6 +15,8 @@ use stint_telemetry::log::{self, AUDIT_TARGET};
 
 /// The timeout for best-effort writes to the audit log.
 const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a change that the database has recorded waits for the reader of the process's log.
+const LOG_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The audit log. Clones share it.
 #[derive(Clone, Debug)]
@@ -38,8 +40,9 @@ impl AuditLog {
         details: String,
         change: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        write_line(by, action, &details).await;
-        let entry = self.begin(by, action, details).await?;
+        let entry = self.begin(by, action, details.clone()).await;
+        write_line(by, action, &details, self.store.is_none()).await;
+        let entry = entry?;
         let outcome = change.await;
         self.end(entry, outcome.is_ok()).await;
         outcome
@@ -57,8 +60,8 @@ impl AuditLog {
         details: String,
         change: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        write_line(by, action, &details).await;
-        let entry = self.optional(self.begin(by, action, details)).await.flatten();
+        let entry = self.optional(self.begin(by, action, details.clone())).await.flatten();
+        write_line(by, action, &details, entry.is_none()).await;
         let outcome = change.await;
         self.end(entry, outcome.is_ok()).await;
         outcome
@@ -96,19 +99,22 @@ impl AuditLog {
     }
 }
 
-/// Logs a change, and waits until the line is written.
-async fn write_line(by: &Identity, action: &str, details: &str) {
+/// Logs a change, and waits until the line is written. If the line isn't this node's only record of the change, it
+/// waits at most [`LOG_PATIENCE`].
+async fn write_line(by: &Identity, action: &str, details: &str, is_only_record: bool) {
     if !tracing::enabled!(target: AUDIT_TARGET, tracing::Level::INFO) {
         return;
     }
-    // Audit lines are never dropped, so requests that time out behind a stuck reader must not add any.
-    log::written().await;
+    if is_only_record {
+        // Makes room for the line. Requests that time out behind a stuck reader add none.
+        log::written().await;
+    }
     tracing::info!(
         target: AUDIT_TARGET,
         key_name = %name_of(by), key_id = by.key_id, action, details,
         "an administrative change was requested"
     );
-    log::written().await;
+    if is_only_record { log::written().await } else { log::written_within(LOG_PATIENCE).await }
 }
 
 fn name_of(by: &Identity) -> &str {

@@ -55,7 +55,8 @@ pub enum StartError {
 /// Starts the process's log on stderr. Call it once, and [`flush`] before the process exits.
 pub fn start(config: &LogConfig) -> Result<LogLevel, StartError> {
     let queue: &Queue = Box::leak(Box::default());
-    let (subscriber, level) = subscriber(config, io::stderr().is_terminal(), QueueWriter { queue, may_drop: true });
+    let (subscriber, level) =
+        subscriber(config, io::stderr().is_terminal(), QueueWriter { queue, is_important: false });
     subscriber.try_init()?;
     std::thread::Builder::new().name("stint-log".into()).spawn(|| queue.write_to(io::stderr()))?;
     STDERR.get_or_init(|| queue);
@@ -74,7 +75,7 @@ pub fn count_dropped(counter: Counter) {
 pub fn print_error(text: &str) {
     let line = format!("{text}\n");
     match STDERR.get() {
-        Some(queue) => queue.push(line.as_bytes(), false),
+        Some(queue) => queue.push(line.as_bytes(), true),
         // If stderr is closed, there is no other way to report the error.
         None => drop(io::stderr().write_all(line.as_bytes())),
     }
@@ -87,12 +88,20 @@ pub async fn written() {
     }
 }
 
-/// A warning for the doctor while the reader is stuck. On a quiet node, it takes long until a line is dropped.
+/// Like [`written`], but gives up once the oldest line has waited for `patience`.
+pub async fn written_within(patience: Duration) {
+    if let Some(queue) = STDERR.get() {
+        let _ = tokio::time::timeout(patience.saturating_sub(queue.waiting()), queue.written()).await;
+    }
+}
+
+/// A warning for the doctor while the reader is behind. On a quiet node, it takes long until a line is dropped.
 pub fn warning() -> Option<Warning> {
-    (STDERR.get()?.waiting() > FLUSH_TIMEOUT).then(|| {
+    let late = STDERR.get()?.waiting();
+    (late > FLUSH_TIMEOUT).then(|| {
         Warning::new(
-            "nobody reads this node’s log, so administrative changes time out",
-            "repair the program that reads its standard error",
+            format!("the program that reads this node’s log is {} s behind", late.as_secs()),
+            "repair the reader of its standard error; until then, administrative changes wait unless the database records them",
         )
     })
 }

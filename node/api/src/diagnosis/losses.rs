@@ -52,7 +52,7 @@ pub(super) fn advice(loss: Loss, count: u64) -> Advice {
         Loss::Spans => ("this node drops traces", "Repair the collector (trace.endpoint), or raise trace.one_in."),
         Loss::LogLines => (
             "this node drops log lines",
-            "Repair what reads its standard error. While that is stuck, administrative changes time out.",
+            "Repair what reads its standard error, or free some space on the disk with the log.",
         ),
     };
     let section = match loss {

@@ -1,6 +1,7 @@
 //! The lines that wait for the log's reader. A thread of its own writes them, so a stuck reader blocks no other thread.
 //!
-//! Guarantees: lines keep their order. They are dropped only while [`MAX_BYTES`] wait, and audit lines never.
+//! Guarantees: lines keep their order. They are dropped only if the output refuses them, or while [`MAX_BYTES`] wait.
+//! Audit lines have twice as much room.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -32,10 +33,12 @@ pub(super) struct Queue {
 
 #[derive(Default)]
 struct Backlog {
-    lines: VecDeque<Vec<u8>>,
+    /// Each line, and when it was added.
+    lines: VecDeque<(Vec<u8>, Instant)>,
     /// The size of `lines`, and of the line that is being written.
     bytes: usize,
-    writing_since: Option<Instant>,
+    /// When the line that is being written was added.
+    oldest_added_at: Option<Instant>,
     /// How many lines were ever added.
     accepted: u64,
     /// How many lines were dropped since the log last said so.
@@ -46,18 +49,18 @@ struct Backlog {
 #[derive(Clone, Copy)]
 pub(super) struct QueueWriter {
     pub(super) queue: &'static Queue,
-    pub(super) may_drop: bool,
+    pub(super) is_important: bool,
 }
 
 impl Queue {
-    pub(super) fn push(&self, line: &[u8], may_drop: bool) {
+    pub(super) fn push(&self, line: &[u8], is_important: bool) {
         let mut backlog = self.backlog.lock();
-        if may_drop && backlog.bytes >= MAX_BYTES {
+        if backlog.bytes >= if is_important { 2 * MAX_BYTES } else { MAX_BYTES } {
             backlog.unreported += 1;
             drop(backlog);
             return self.count_dropped();
         }
-        backlog.lines.push_back(line.to_vec());
+        backlog.lines.push_back((line.to_vec(), Instant::now()));
         backlog.bytes += line.len();
         backlog.accepted += 1;
         self.added.notify_one();
@@ -73,7 +76,7 @@ impl Queue {
             self.written.send_modify(|written| *written += 1);
             let mut backlog = self.backlog.lock();
             backlog.bytes -= line.len();
-            backlog.writing_since = None;
+            backlog.oldest_added_at = backlog.lines.front().map(|(_, added_at)| *added_at);
             if backlog.bytes == 0 {
                 self.emptied.notify_all();
             }
@@ -97,16 +100,17 @@ impl Queue {
         self.emptied.wait_while_for(&mut self.backlog.lock(), |backlog| backlog.bytes > 0, within);
     }
 
-    /// How long the current line has been waiting for the reader.
+    /// How long the oldest line has been waiting for the reader.
     pub(super) fn waiting(&self) -> Duration {
-        self.backlog.lock().writing_since.map_or(Duration::ZERO, |since| since.elapsed())
+        self.backlog.lock().oldest_added_at.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     fn next_line(&self) -> Vec<u8> {
         let mut backlog = self.backlog.lock();
         self.added.wait_while(&mut backlog, |backlog| backlog.lines.is_empty());
-        backlog.writing_since = Some(Instant::now());
-        backlog.lines.pop_front().expect("it was waited for")
+        let (line, added_at) = backlog.lines.pop_front().expect("it was waited for");
+        backlog.oldest_added_at = Some(added_at);
+        line
     }
 
     fn count_dropped(&self) {
@@ -139,13 +143,13 @@ impl MakeWriter<'_> for QueueWriter {
     }
 
     fn make_writer_for(&self, event: &Metadata<'_>) -> Self {
-        Self { may_drop: !AUDIT_TARGETS.contains(&event.target()), ..*self }
+        Self { is_important: AUDIT_TARGETS.contains(&event.target()), ..*self }
     }
 }
 
 impl Write for QueueWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.queue.push(line, self.may_drop);
+        self.queue.push(line, self.is_important);
         Ok(line.len())
     }
 
@@ -161,9 +165,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn audit_lines_are_bounded_too() {
+        let queue = Queue::default();
+        for _ in 0..3 {
+            queue.push(&vec![0; MAX_BYTES], true);
+        }
+        assert_eq!(queue.backlog.lock().bytes, 2 * MAX_BYTES);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_that_takes_each_line_quickly_can_still_be_far_behind() {
+        let queue = Queue::default();
+        queue.push(b"old", false);
+        tokio::time::advance(Duration::from_secs(40)).await;
+        queue.next_line();
+        assert_eq!(queue.waiting(), Duration::from_secs(40));
+    }
+
+    #[test]
     fn a_full_queue_keeps_audit_lines_and_a_non_blocking_output_loses_nothing() {
         let queue: &Queue = Box::leak(Box::default());
-        let log = tracing_subscriber::fmt().with_writer(QueueWriter { queue, may_drop: true }).finish();
+        let log = tracing_subscriber::fmt().with_writer(QueueWriter { queue, is_important: false }).finish();
         tracing::subscriber::with_default(log, || {
             tracing::info!("{}", "x".repeat(MAX_BYTES));
             tracing::error!("ordinary");

@@ -8,16 +8,20 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::unix::pipe::{OpenOptions, Receiver};
 
+use super::finds;
+use crate::support::fleet::{Fleet, FleetOptions, ready};
 use crate::support::{
     Client, Cluster, DEADLINE, Program, command, create_orders, draw, eventually, free_address, in_parallel, shell,
 };
 
+const IMPATIENT: [(&str, &str); 1] = [("STINT_HTTP__REQUEST_TIMEOUT", "3s")];
+
 /// A node with the namespace `orders`, after it has begun to drop log lines.
-async fn stuck_node(cluster: &Cluster) -> (Program, Receiver) {
+async fn stuck_node(cluster: &Cluster, start: impl Future<Output = Program>) -> (Program, Receiver) {
     let fifo = cluster.log_file("serve-1");
     assert!(tokio::process::Command::new("mkfifo").arg(&fifo).status().await.unwrap().success());
     let log = OpenOptions::new().open_receiver(fifo).unwrap();
-    let node = cluster.serve(1, &[("STINT_HTTP__REQUEST_TIMEOUT", "3s")]).await;
+    let node = start.await;
     create_orders(&node.client()).await;
     set_level(&node, "trace").await;
     let dropping = eventually("dropped lines", || async {
@@ -37,7 +41,7 @@ async fn set_level(node: &Program, level: &'static str) {
 #[tokio::test]
 async fn ids_are_issued_and_an_administrative_change_waits_for_its_audit_line() {
     let cluster = Cluster::of(1).start_all().await;
-    let (node, log) = stuck_node(&cluster).await;
+    let (node, log) = stuck_node(&cluster, cluster.serve(1, &IMPATIENT)).await;
     let (client, invoices) = (node.client(), json!({ "name": "invoices" }));
     assert_eq!(draw(&client, 2).await, [1, 2]);
     assert_eq!(client.post("/api/v1/namespaces", &invoices).await.status, 503);
@@ -55,9 +59,26 @@ async fn ids_are_issued_and_an_administrative_change_waits_for_its_audit_line() 
 }
 
 #[tokio::test]
+async fn a_change_that_the_database_records_does_not_wait_and_keeps_its_line() {
+    let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
+    let start = async {
+        let node = fleet.serve(1, &[]).await;
+        ready(&node).await;
+        node
+    };
+    let (node, log) = stuck_node(&fleet.allocators, start).await;
+    assert_eq!(node.client().of_owner("shop", &["links:read"]).await.get("/api/v1/links").await.status, 200);
+    assert_eq!(node.client().post("/api/v1/namespaces", &json!({ "name": "invoices" })).await.status, 201);
+    finds(&node.client(), &["reads this node’s log"]).await;
+    let mut lines = BufReader::new(log).lines();
+    let found = async { while !lines.next_line().await.unwrap().unwrap().contains("`invoices`") {} };
+    tokio::time::timeout(DEADLINE, found).await.unwrap();
+}
+
+#[tokio::test]
 async fn the_node_still_stops() {
     let cluster = Cluster::of(1).start_all().await;
-    let (node, _log) = stuck_node(&cluster).await;
+    let (node, _log) = stuck_node(&cluster, cluster.serve(1, &IMPATIENT)).await;
     assert_eq!(node.terminate().await, Some(0));
 }
 
