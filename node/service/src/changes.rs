@@ -2,7 +2,8 @@
 //!
 //! **Invariant: the first read after a change becomes visible removes the old version from both caches.** This is true
 //! even if changes with higher numbers were read before, because missing numbers are requested again for as long as the
-//! record would keep them. After a change of the timeline, or too long a pause, the whole record is read again.
+//! record would keep them. After a change of the timeline, too long a pause, or a truncation of the record, the
+//! whole record is read again.
 
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,8 @@ pub struct FollowChanges {
     timeline: u32,
     /// The highest sequence number read from the change record so far.
     seen: i64,
+    /// The change with the number `seen`.
+    newest: Option<Change>,
     /// The sequence numbers below `seen` that haven't appeared, and when each gap was first noticed.
     missing: BTreeMap<i64, Duration>,
     last_read: Option<Duration>,
@@ -89,6 +92,7 @@ impl FollowChanges {
             progress: FeedProgress::default(),
             timeline: 0,
             seen: 0,
+            newest: None,
             missing: BTreeMap::new(),
             last_read: None,
         }
@@ -147,7 +151,7 @@ impl FollowChanges {
                 // This primary has been replaced, so its changes are outdated.
                 return Ok(false);
             }
-            if page.timeline > self.timeline || self.has_missed_changes(&page).await? {
+            if page.timeline > self.timeline || self.has_lost_its_place(&page) {
                 self.reset();
                 return self.read_all(now).await;
             }
@@ -162,11 +166,11 @@ impl FollowChanges {
         }
     }
 
-    /// Whether changes were deleted before this node read them. The node's clock can't rule that out, because it stands
-    /// still while a virtual machine is paused.
-    async fn has_missed_changes(&self, page: &ChangePage) -> Result<bool, StoreError> {
-        let next = page.changes.iter().map(|change| change.seq).find(|seq| *seq > self.seen);
-        Ok(next > Some(self.seen + 1) && with_timeout(self.feed.beginning()).await?.seq > self.seen)
+    /// Whether the newest change that this node has read is gone, or its number now belongs to another change. Later
+    /// changes may then be deleted too, for example while this virtual machine was paused. After
+    /// `TRUNCATE changes RESTART IDENTITY`, new changes even have lower numbers.
+    fn has_lost_its_place(&self, page: &ChangePage) -> bool {
+        self.seen > 0 && (page.previous.is_none() || page.previous != self.newest)
     }
 
     /// Applies the whole change record to both caches. Returns false after a failover (a new timeline) during the read.
@@ -205,6 +209,7 @@ impl FollowChanges {
         }
         self.progress.0.send_replace(FeedPosition::default());
         (self.timeline, self.seen, self.last_read) = (0, 0, None);
+        self.newest = None;
         self.missing.clear();
     }
 
@@ -221,7 +226,9 @@ impl FollowChanges {
             for number in (self.seen + 1).max(change.seq - most)..change.seq {
                 self.missing.insert(number, now);
             }
-            self.seen = self.seen.max(change.seq);
+            if change.seq > self.seen {
+                (self.seen, self.newest) = (change.seq, Some(*change));
+            }
         }
         while self.missing.len() > MAX_MISSING {
             self.missing.pop_first();
@@ -263,7 +270,7 @@ impl<'a> FullRead<'a> {
         if self.is_at_end {
             return Ok(None);
         }
-        let ChangePage { timeline, changes } = with_timeout(self.feed.read(self.after, &[], PAGE_SIZE)).await?;
+        let ChangePage { timeline, changes, .. } = with_timeout(self.feed.read(self.after, &[], PAGE_SIZE)).await?;
         if timeline != self.timeline {
             return Ok(None);
         }

@@ -41,6 +41,8 @@ impl FeedPosition {
 pub struct ChangePage {
     /// The timeline of the primary that responded.
     pub timeline: u32,
+    /// The change with the number `after`, if the record still has one.
+    pub previous: Option<Change>,
     /// The changes, sorted by number.
     pub changes: Vec<Change>,
 }

@@ -42,7 +42,11 @@ impl ChangeFeed for Record {
         let mut changes = self.changes.lock();
         let wanted = changes.values().filter(|change| change.seq > after || missing.contains(&change.seq));
         let timeline = self.timeline.load(Ordering::Relaxed);
-        let page = ChangePage { timeline, changes: wanted.take(limit).copied().collect() };
+        let page = ChangePage {
+            timeline,
+            previous: changes.get(&after).copied(),
+            changes: wanted.take(limit).copied().collect(),
+        };
         let forgets_before = self.forgets_before.load(Ordering::Relaxed);
         changes.retain(|seq, _| *seq >= forgets_before);
         Ok(page)

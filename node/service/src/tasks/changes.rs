@@ -101,7 +101,7 @@ mod tests {
 
         async fn read(&self, _: i64, _: &[i64], _: usize) -> Result<ChangePage, StoreError> {
             self.0.send(Instant::now()).await.expect("the test is running");
-            Ok(ChangePage { timeline: 1, changes: Vec::new() })
+            Ok(ChangePage { timeline: 1, ..ChangePage::default() })
         }
 
         async fn forget_old_changes(&self) -> Result<u64, StoreError> {

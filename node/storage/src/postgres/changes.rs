@@ -7,13 +7,13 @@ use stint_model::ports::link_store::StoreError;
 use super::{PgStore, failed};
 use crate::columns::key;
 
-/// Selects up to `$3` changes: those after the sequence number `$1`, and those in `$2`, the gaps of earlier reads. The
-/// first `SELECT` only needs gaps up to `$1`, because the second finds all later changes.
+/// Selects the changes in `$2`, the gaps of earlier reads, the change `$1`, and up to `$3` later ones. The first `SELECT`
+/// only needs gaps up to `$1`, because the second finds all later changes.
 const READ: &str = "
-    (SELECT seq, key, version FROM changes WHERE seq = ANY($2) AND seq <= $1)
+    (SELECT seq, key, version FROM changes WHERE seq = ANY($2 || $1) AND seq <= $1)
     UNION ALL
     (SELECT seq, key, version FROM changes WHERE seq > $1 ORDER BY seq LIMIT $3)
-    ORDER BY seq LIMIT $3";
+    ORDER BY seq";
 
 /// Inserts a placeholder entry if the table `changes` is empty. The entry changes nothing, because no link has
 /// version 0. The lock waits for changes in progress, so that none of them appears later with a lower number.
@@ -55,7 +55,11 @@ impl ChangeFeed for PgStore {
             .map_err(failed("read changes"))?
             .into_iter()
             .map(|(seq, of, version)| Ok(Change { seq, key: key(of)?, version: i64::from(version) }));
-        Ok(ChangePage { timeline: primary.timeline, changes: changes.collect::<Result<_, StoreError>>()? })
+        let mut changes = changes.collect::<Result<Vec<_>, StoreError>>()?;
+        let previous = changes.iter().copied().find(|change| change.seq == after);
+        changes.retain(|change| change.seq != after || missing.contains(&after));
+        changes.truncate(limit);
+        Ok(ChangePage { timeline: primary.timeline, previous, changes })
     }
 
     async fn forget_old_changes(&self) -> Result<u64, StoreError> {

@@ -1,6 +1,7 @@
 //! Dumps, bloat, and unusual settings of Postgres.
 
 use std::process::Stdio;
+use std::time::Duration;
 
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection};
@@ -149,4 +150,34 @@ async fn with_sequences_behind_their_rows_edits_reach_all_nodes_and_the_doctor_h
     assert_eq!(cure().await, None);
     sql(&fleet, "ALTER SEQUENCE owners_id_seq RESTART WITH 3");
     assert_eq!(cure().await, None, "the sequence is unused, but ahead");
+}
+
+#[tokio::test]
+async fn edits_reach_all_nodes_after_the_change_record_has_begun_again() {
+    let fleet = Fleet::small(2).await;
+    let (editor, visitor) = (fleet.client(0), fleet.client(1));
+    let code = create(&editor, "https://example.com/").await;
+    visitor.location(&code).await;
+    let restart = "TRUNCATE changes RESTART IDENTITY";
+    for (number, accident) in ["SELECT setval('changes_seq_seq', 500)", restart, restart].into_iter().enumerate() {
+        sql(&fleet, accident);
+        let url = format!("https://example.com/{number}");
+        assert_eq!(editor.patch(&format!("/api/v1/links/{code}"), &json!({ "url": url })).await.status, 200);
+        let known = eventually("the other node knows the edit", || async { visitor.location(&code).await == url });
+        // A new node keeps a link for 30 s.
+        timeout(Duration::from_secs(15), known).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn silent_sessions_of_dead_machines_do_not_count_as_nodes() {
+    let fleet = Fleet::small(0).await;
+    let _dead = in_parallel(3, 0..3, async |_| {
+        let mut session = PgConnection::connect(&fleet.database_url()).await.unwrap();
+        sqlx::raw_sql("/* stint check */ SELECT").execute(&mut session).await.map(|_| session).unwrap()
+    })
+    .await;
+    comes_to(&fleet, "SELECT count(*) FROM pg_stat_activity WHERE state_change < now() - interval '5s'", "3").await;
+    let said = fleet.doctor(&[], &[("STINT_IDS__SOURCE", "postgres"), ("STINT_DATABASE__POOL_SIZE", "999")]).await;
+    assert_says(&said.to_string(), &["may open 1 × 1000 connections"]);
 }

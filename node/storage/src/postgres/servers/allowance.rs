@@ -6,13 +6,16 @@ use stint_model::domain::database::ConnectionBudget;
 /// Selects the role's connection limit, the number of other nodes, and whether the role may insert links. Nodes are
 /// counted by their health-check connections, whose statements all begin with `/* stint check */`. An ordinary role
 /// doesn't see the `backend_type` of other roles' sessions, but only clients have both a role and a database.
+///
+/// A node checks twice a second. The sessions of a machine that has died stay until TCP gives up, but are silent.
 const ALLOWANCE: &str = "/* stint check */
 SELECT least(current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
                  - coalesce(current_setting('reserved_connections', true)::integer, 0)
                  - count(*) FILTER (WHERE usename <> session_user),
              (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
              (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())),
-       count(*) FILTER (WHERE query LIKE '/* stint check */%' AND datname = current_database() AND pid <> pg_backend_pid()),
+       count(*) FILTER (WHERE query LIKE '/* stint check */%' AND datname = current_database() AND pid <> pg_backend_pid()
+                           AND state_change > now() - interval '5 seconds'),
        coalesce(has_table_privilege(to_regclass('links'), 'INSERT'), true)
 FROM pg_stat_activity WHERE datname IS NOT NULL";
 
