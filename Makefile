@@ -8,7 +8,7 @@ CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 WITHOUT_SERVERS = --skip postgres --skip redis --skip conformance::fallback --skip limits::shared
 # `test` skips the tests with one of these in their names, and `test-slow` runs exactly those.
 SLOW = every_seed_keeps_every_invariant _of_each_release_ _of_each_earlier_release_ \
-	$(patsubst %,accidents::%::,diagnosis large_rows losses postgres stuck_log) \
+	$(patsubst %,accidents::%::,diagnosis half_restored large_rows losses postgres stuck_log) \
 	$(patsubst %,cluster::%::,clocks health identity lost members older_data settings sickness tls) \
 	$(patsubst %,data_path::%::,changes connecting managed privileges redis_services refusals shared_cache shared_redis slow sources stuck timelines)
 # These tests often wait for servers, so more of them run at once than there are cores. Still more would be no faster.

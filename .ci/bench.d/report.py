@@ -25,6 +25,7 @@ TABLES = {
     "console": ("The console", "console"),
     "others": ("Failover, indexing and memory", "index memory failover"),
     "fleet": ("The fleet", "fleet"),
+    "small": ("Small sites", "small"),
     "idle": ("Postgres and Redis", "idle"),
     "commands": ("Import and move", "move import"),
 }
@@ -176,6 +177,7 @@ class Page:
             "console": table(["page", "100 namespaces", "10,000 namespaces"], self.rows("console")),
             "sizes": table(["work", *sizes], by_size),
             "others": table(["what", "result"], self.rows("others")),
+            "small": table(["bytes for a click", "by default", "with `20s`"], self.rows("small")),
             "idle": table(["a node without traffic sends", "in an hour"], self.rows("idle")),
             "commands": table(["work", "time", "the command's peak memory"], self.rows("commands")),
             "fleet": "".join(tables for (tables,) in self.rows("fleet")),

@@ -52,4 +52,6 @@ pub struct Runtime {
     pub traces: Traces,
     /// The pages of the manual that the node serves to operators, such as the runbook.
     pub manual: Manual,
+    /// Whether the node deletes expired data. The node of a single command doesn't: it may lack the server's settings.
+    pub cleans_up: bool,
 }

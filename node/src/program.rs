@@ -202,7 +202,7 @@ async fn run_with_data_dir(
     dir: &Path,
     command: impl AsyncFnOnce(&Connection) -> anyhow::Result<ExitCode>,
 ) -> anyhow::Result<ExitCode> {
-    let runtime = node_runtime(&loaded)?;
+    let runtime = Runtime { cleans_up: false, ..node_runtime(&loaded)? };
     let config = &mut loaded.config;
     let configured = config.http.listen.get();
     // Short URLs keep the configured address, not the temporary loopback port. A configured port 0 isn't worth keeping,
@@ -365,7 +365,14 @@ async fn wait_until_stopped(failed: bool, stop: impl Future<Output = bool>, sign
 fn node_runtime(loaded: &Loaded) -> anyhow::Result<Runtime> {
     let log_level = log::start(&loaded.config.log)?;
     let (traces, manual) = (Traces::default(), Manual::default());
-    Ok(Runtime { clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), log_level, traces, manual })
+    Ok(Runtime {
+        clock: Arc::new(SystemClock),
+        entropy: Arc::new(OsEntropy),
+        log_level,
+        traces,
+        manual,
+        cleans_up: true,
+    })
 }
 
 /// Creates the runtime environment of a node with a public port. Its traces are sent to the collector with the service

@@ -92,6 +92,7 @@ pub struct RemoteAllocator {
     /// When a member last turned out to be too old for several commands in one call.
     batch_refused: Mutex<Option<Instant>>,
     is_rejected: AtomicBool,
+    was_reached: AtomicBool,
     /// Whether the allocators accept this newly started node: see [`Availability::admission`].
     admission: Mutex<Result<(), String>>,
 }
@@ -115,6 +116,7 @@ impl RemoteAllocator {
             availability: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
             batch_refused: Mutex::new(None),
             is_rejected: AtomicBool::new(false),
+            was_reached: AtomicBool::new(false),
             admission: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
         }
     }
@@ -201,6 +203,7 @@ impl RemoteAllocator {
             if **expected != *found {
                 return Err(RemoteError::OtherCluster { found: found.to_owned(), expected: expected.to_string() });
             }
+            self.was_reached.store(true, Ordering::Relaxed);
         }
         if let Some(timeline) = header(TIMELINE).and_then(|timeline| timeline.parse().ok()) {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
@@ -396,6 +399,10 @@ impl Availability for RemoteAllocator {
 
     fn is_rejected(&self) -> bool {
         self.is_rejected.load(Ordering::Relaxed)
+    }
+
+    fn was_reached(&self) -> bool {
+        self.was_reached.load(Ordering::Relaxed)
     }
 
     fn addresses(&self) -> Vec<String> {

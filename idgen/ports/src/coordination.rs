@@ -233,6 +233,11 @@ pub trait Availability: Send + Sync + std::fmt::Debug + 'static {
         false
     }
 
+    /// Whether any allocator has answered since this node started. If not, the node's addresses may be wrong.
+    fn was_reached(&self) -> bool {
+        true
+    }
+
     /// The addresses at which this node looks for allocators: the configured ones, and the voters that it has learned.
     fn addresses(&self) -> Vec<String> {
         Vec::new()

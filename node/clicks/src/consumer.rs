@@ -347,8 +347,8 @@ fn judge(entry: &Entry, now: UnixMs) -> Verdict {
     if entry.deleted {
         return Verdict::Settled;
     }
-    let (Some(bytes), Some(added_at)) = (&entry.bytes, entry.added_at()) else { return Verdict::Damaged };
-    let age = now.since(UnixMs::from_clock(added_at));
+    let (Some(bytes), Some(sent_at)) = (&entry.bytes, entry.sent_at) else { return Verdict::Damaged };
+    let age = now.since(UnixMs::from_clock(sent_at));
     match decode(bytes) {
         _ if age > STALE_AFTER => Verdict::Stale,
         Ok(chunk) => Verdict::Count(chunk),

@@ -3,6 +3,9 @@
 //! A round writes each row of statistics about once, however many clicks the row got. So the more there was to count,
 //! the longer the pause before the next round. The pause ends early if clicks stop arriving, or if so many arrive that
 //! the statistics would get too late.
+//!
+//! With `clicks.count_interval`, a round also waits until the oldest queued click has this age. That keeps rounds apart
+//! even if different nodes run them.
 
 mod plan;
 #[cfg(test)]
@@ -58,6 +61,10 @@ pub(super) struct Counter {
     process: u128,
     clock: RetentionClock,
     metrics: ClickMetrics,
+    /// `clicks.count_interval`.
+    pub(super) interval: Duration,
+    /// When this node first saw the batch that is now the oldest.
+    oldest_seen_at: Instant,
     /// Notified when this node has appended to the queue.
     pub(super) appended: Arc<Notify>,
     /// Whether another node holds the counting lease.
@@ -88,6 +95,8 @@ impl Counter {
             process,
             clock,
             metrics,
+            interval: Duration::ZERO,
+            oldest_seen_at: Instant::now(),
             appended: Arc::default(),
             is_standing_by: watch::Sender::new(false),
             leased_at: None,
@@ -117,6 +126,7 @@ impl Counter {
                 self.metrics.counting.succeeded();
             }
             match outcome {
+                Ok(()) if !self.rest_of_interval().is_zero() => sleep(self.rest_of_interval().min(ASK_EVERY)).await,
                 Ok(()) if self.leased_at.is_some() => sleep(LOOK_EVERY).await,
                 Ok(()) if self.backlog.is_some() => sleep(ASK_EVERY).await,
                 Ok(()) => drop(timeout(IDLE_LOOK_EVERY, self.appended.notified()).await),
@@ -145,10 +155,19 @@ impl Counter {
             if self.changed_at.elapsed() > ASK_EVERY {
                 self.release_lease().await?;
             }
+        } else if !self.rest_of_interval().is_zero() {
+            // Nobody holds the lease meanwhile, because each renewal is a write.
+            self.is_standing_by.send_replace(false);
         } else if self.has_lease().await? && self.is_round_due().await? {
             self.round().await?;
         }
         Ok(())
+    }
+
+    /// How much longer the queued clicks must wait. A clock that was set back doesn't prolong that.
+    fn rest_of_interval(&self) -> Duration {
+        let waited = self.delay().max(self.oldest_seen_at.elapsed());
+        self.backlog.map_or(Duration::ZERO, |_| self.interval.saturating_sub(waited))
     }
 
     async fn is_round_due(&mut self) -> Result<bool, WriteError> {
@@ -163,6 +182,9 @@ impl Counter {
 
     async fn look(&mut self) -> Result<(), WriteError> {
         let found = in_time(self.queue.backlog()).await.map(|backlog| {
+            if self.backlog.map(|known| known.since) != backlog.map(|found| found.since) {
+                self.oldest_seen_at = Instant::now();
+            }
             if std::mem::replace(&mut self.backlog, backlog) != backlog {
                 self.changed_at = Instant::now();
             }

@@ -36,12 +36,11 @@ use stint_model::ports::click_store::{ClickStore, KnowsDomains};
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::spawn::Spawn;
-use stint_tasks::cleanup::keep_clean;
 use stint_telemetry::metrics::ClickMetrics;
 use tokio_util::sync::CancellationToken;
 
 pub use self::agent::{Agent, AgentKind};
-use self::cleanup::OldClicks;
+pub use self::cleanup::OldClicks;
 pub use self::collector::{Collector, Profile, Target, Visit};
 use self::consumer::Consumer;
 use self::counter::Counter;
@@ -60,10 +59,8 @@ use stint_redis::server::RedisServer;
 pub struct ClickOptions {
     /// How many links may have clicks that wait in memory. Above this, owners with many such links lose clicks.
     pub max_waiting: usize,
-    /// How many days the counts of a day are kept.
-    pub keep_days: u16,
-    /// How many days the counts of a quarter hour are kept.
-    pub keep_quarter_hour_days: u16,
+    /// How long the oldest clicks wait in the database's queue before a round counts them, at least.
+    pub count_interval: Duration,
     /// The database that maps IP addresses to countries, if one is configured.
     pub countries: Option<Arc<Countries>>,
     /// The short domains. If there are several, the statistics also have totals per domain.
@@ -84,8 +81,7 @@ impl ClickOptions {
     pub const fn new(max_waiting: usize) -> Self {
         Self {
             max_waiting,
-            keep_days: u16::MAX,
-            keep_quarter_hour_days: 100,
+            count_interval: Duration::ZERO,
             countries: None,
             domains: None,
             send_every: Duration::from_millis(100),
@@ -123,9 +119,10 @@ pub fn start(
     if let Some(countries) = options.countries.clone() {
         spawn_endless(spawn, "countries", countries.keep());
     }
-    let stream = stream.map(|server| ClickStream::new(server, process));
+    let stream = stream.map(|server| ClickStream::new(server, process, clock.clone()));
     let is_behind = Arc::new(AtomicBool::new(false));
-    let counter = Counter::new(store.clone(), process, clock.clone(), metrics.clone());
+    let mut counter = Counter::new(store.clone(), process, clock.clone(), metrics.clone());
+    counter.interval = options.count_interval;
     if let Some(stream) = stream.clone() {
         spawn_endless(spawn, "click backlog", Watcher::new(stream.clone(), metrics.clone()).run());
         let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
@@ -134,8 +131,7 @@ pub fn start(
         spawn.spawn("click consumer", Box::pin(consumer.run(counter.is_standing_by.subscribe(), spawn.stopping())));
     }
     let in_transit = Arc::new(Transit { stream: stream.clone(), send_every: options.send_every });
-    let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
-    spawn_endless(spawn, "click cleanup", keep_clean(OldClicks::new(store, &options), clock, metrics.cleanup.clone()));
+    let writer = Writer::new(store, clock, counter.appended.clone());
     let mut digest = Digest::new(options.max_waiting, salts, options.countries.clone(), metrics.shed.clone());
     digest.without_details = metrics.without_details.clone();
     digest.domains.clone_from(&options.domains);

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use redis::streams::{StreamAutoClaimReply, StreamId, StreamInfoStreamReply, StreamReadReply};
 use redis::{Pipeline, RedisError, RedisResult, Script};
+use stint_model::ports::retention_clock::RetentionClock;
 use tokio::sync::Notify;
 
 use stint_redis::server::{Connection, RedisServer, Refusal};
@@ -22,6 +23,8 @@ const ASIDE: &str = "stint:clicks:aside";
 const GROUP: &str = "counters";
 /// The field of an entry that holds the chunk.
 const FIELD: &str = "chunk";
+/// The field with the time at which the entry was sent. Older releases neither write nor read it.
+const SENT_AT: &str = "at";
 /// The stream takes no more entries when it has this many, so that none is ever trimmed unread. If all are full, they
 /// take about 330 MB.
 const MAX_ENTRIES: usize = 10_000;
@@ -50,8 +53,16 @@ return forgotten
 pub(super) struct ClickStream {
     server: RedisServer,
     consumer: String,
+    clock: RetentionClock,
     /// Wakes the consumer of this process.
     wake: Arc<Notify>,
+}
+
+/// An entry's ID as numbers. After Redis' clock was set back, `unix_ms` stands still, and only `sequence` rises.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Position {
+    pub(super) unix_ms: u64,
+    sequence: u64,
 }
 
 /// One entry of the stream.
@@ -59,6 +70,9 @@ pub(super) struct ClickStream {
 pub(super) struct Entry {
     /// The entry's ID in Redis: a Unix time in milliseconds, and a sequence number.
     pub(super) id: String,
+    /// Unix milliseconds by the database's clock, which also decides how long a counted chunk is remembered. For an
+    /// entry from an older release, by Redis' clock.
+    pub(super) sent_at: Option<u64>,
     /// The encoded chunk. `None` if the entry has no field `chunk`, or was deleted.
     pub(super) bytes: Option<Vec<u8>>,
     /// Whether another node has already processed and deleted the entry.
@@ -76,8 +90,8 @@ pub(super) enum AddError {
 }
 
 impl ClickStream {
-    pub(super) fn new(server: RedisServer, process: u128) -> Self {
-        Self { server, consumer: format!("{process:032x}"), wake: Arc::default() }
+    pub(super) fn new(server: RedisServer, process: u128, clock: RetentionClock) -> Self {
+        Self { server, clock, consumer: format!("{process:032x}"), wake: Arc::default() }
     }
 
     /// Tells the consumer of this process that there may be something to read.
@@ -105,7 +119,7 @@ impl ClickStream {
         let mut adding = redis::pipe();
         for chunk in chunks {
             let add = adding.cmd("XADD").arg(&stream).arg("MAXLEN").arg("~").arg(TRIMMED_AT);
-            add.arg("*").arg(FIELD).arg(chunk.as_slice()).ignore();
+            add.arg("*").arg(FIELD).arg(chunk.as_slice()).arg(SENT_AT).arg(self.clock.stamp().get()).ignore();
         }
         self.send(&mut connection, &adding).await?;
         self.wake_consumer();
@@ -130,12 +144,12 @@ impl ClickStream {
         self.report_error(redis::cmd("XLEN").arg(self.key(STREAM).await?).query_async(&mut connection).await)
     }
 
-    /// When the first and the last entry were added, by Redis's clock. `None` if there are none.
-    pub(super) async fn times(&self) -> Result<Option<RangeInclusive<u64>>, RedisError> {
+    /// The positions of the first and the last entry. `None` if there are none.
+    pub(super) async fn extent(&self) -> Result<Option<RangeInclusive<Position>>, RedisError> {
         let mut connection = self.server.connection().await?;
         let info: StreamInfoStreamReply =
             redis::cmd("XINFO").arg("STREAM").arg(self.key(STREAM).await?).query_async(&mut connection).await?;
-        let [first, last] = [info.first_entry, info.last_entry].map(|entry| Entry::from(entry).added_at());
+        let [first, last] = [info.first_entry, info.last_entry].map(|entry| Position::of(&entry.id));
         Ok(first.zip(last).map(|(first, last)| first..=last))
     }
 
@@ -237,15 +251,16 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-impl Entry {
-    /// When the entry was added, by Redis's clock, in Unix milliseconds.
-    pub(super) fn added_at(&self) -> Option<u64> {
-        self.id.split('-').next()?.parse().ok()
+impl Position {
+    fn of(id: &str) -> Option<Self> {
+        let (unix_ms, sequence) = id.split_once('-')?;
+        Some(Self { unix_ms: unix_ms.parse().ok()?, sequence: sequence.parse().ok()? })
     }
 }
 
 impl From<StreamId> for Entry {
     fn from(read: StreamId) -> Self {
-        Self { bytes: read.get(FIELD), deleted: read.map.is_empty(), id: read.id }
+        let sent_at = read.get(SENT_AT).or_else(|| Some(Position::of(&read.id)?.unix_ms));
+        Self { sent_at, bytes: read.get(FIELD), deleted: read.map.is_empty(), id: read.id }
     }
 }

@@ -28,9 +28,9 @@ impl ClicksInTransit for Transit {
         sleep(3 * self.send_every).await;
         // Statistics can be reset even while Redis is down.
         let Some(stream) = &self.stream else { return Ok(()) };
-        let Ok(Some(earlier)) = stream.times().await else { return Ok(()) };
+        let Ok(Some(earlier)) = stream.extent().await else { return Ok(()) };
         let emptied = async {
-            while matches!(stream.times().await, Ok(Some(left)) if left.start() <= earlier.end()) {
+            while matches!(stream.extent().await, Ok(Some(left)) if left.start() <= earlier.end()) {
                 sleep(self.send_every).await;
             }
         };

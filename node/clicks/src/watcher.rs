@@ -10,7 +10,7 @@ use redis::RedisError;
 use stint_telemetry::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
 
-use super::redis_stream::ClickStream;
+use super::redis_stream::{ClickStream, Position};
 use stint_redis::server::{Connection, PAUSE_AFTER_REFUSAL, Refusal};
 
 /// How often the age of the oldest entry is read. That is expensive, because `XINFO STREAM` returns two whole entries.
@@ -32,8 +32,8 @@ pub(super) struct Watcher {
     blocking: Option<(Connection, u64)>,
     /// When a blocking read may be tried again after one has failed.
     next_wait: Instant,
-    /// When the newest entry was added, by Redis' clock, and when this node first saw it.
-    newest: (u64, Instant),
+    /// The newest entry, and when this node first saw it.
+    newest: (Position, Instant),
     next_age: Instant,
 }
 
@@ -44,7 +44,7 @@ impl Watcher {
             metrics,
             blocking: None,
             next_wait: Instant::now(),
-            newest: (0, Instant::now()),
+            newest: (Position::default(), Instant::now()),
             next_age: Instant::now(),
         }
     }
@@ -75,18 +75,18 @@ impl Watcher {
             self.metrics.stream_delay.set(Duration::ZERO);
         } else if Instant::now() >= self.next_age {
             self.next_age = Instant::now() + AGE_READ_EVERY;
-            let times = self.stream.times().await.ok().flatten();
-            let age = times.map_or(Duration::ZERO, |times| self.age(*times.start(), *times.end()));
+            let extent = self.stream.extent().await.ok().flatten();
+            let age = extent.map_or(Duration::ZERO, |extent| self.age(*extent.start(), *extent.end()));
             self.metrics.stream_delay.set(age);
         }
     }
 
     /// The age of the oldest entry. It never compares Redis's clock with the node's, so clock skew doesn't matter.
-    fn age(&mut self, oldest_ms: u64, newest_ms: u64) -> Duration {
-        if self.newest.0 != newest_ms {
-            self.newest = (newest_ms, Instant::now());
+    fn age(&mut self, oldest: Position, newest: Position) -> Duration {
+        if self.newest.0 != newest {
+            self.newest = (newest, Instant::now());
         }
-        Duration::from_millis(newest_ms.saturating_sub(oldest_ms)) + self.newest.1.elapsed()
+        Duration::from_millis(newest.unix_ms.saturating_sub(oldest.unix_ms)) + self.newest.1.elapsed()
     }
 
     /// Waits until the stream has an entry, the blocking read fails, or the connection to Redis changes.

@@ -53,6 +53,7 @@ pub use secret::Secret;
 use serde::{Deserialize, Serialize};
 pub use source::{Disk, Flag, ReadFile, Source};
 pub use sso::SsoConfig;
+use stint_model::domain::statistics::retention::Retention;
 pub use value::{ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};
 
 /// The exit code of all configuration and usage errors (`EX_USAGE` of sysexits).
@@ -166,12 +167,26 @@ pub struct ClicksConfig {
     pub keep_days: u16,
     /// How many days the statistics of quarter hours are kept.
     pub keep_quarter_hour_days: u16,
+    /// Whether `keep_days` and `keep_quarter_hour_days` were set, if only to their defaults.
+    #[serde(skip)]
+    is_retention_explicit: [bool; 2],
+    /// The shortest time between two rounds of counting.
+    #[serde(with = "text::one")]
+    pub count_interval: Span,
     /// The MaxMind file that maps IP addresses to countries.
     #[serde(with = "text::optional")]
     pub country_database: Option<String>,
     /// The header in which a trusted proxy names the visitor's country.
     #[serde(with = "text::optional")]
     pub country_header: Option<HeaderName>,
+}
+
+impl ClicksConfig {
+    /// The retention of days, and of quarter hours.
+    pub fn retention(&self) -> [Retention; 2] {
+        let days = [self.keep_days, self.keep_quarter_hour_days];
+        [0, 1].map(|index| Retention { days: days[index], is_explicit: self.is_retention_explicit[index] })
+    }
 }
 
 impl Config {

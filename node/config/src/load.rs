@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_path_to_error::Segment;
+use stint_model::domain::statistics::retention;
 use toml::{Table, Value};
 
 use super::environment::Environment;
@@ -72,6 +73,7 @@ pub fn load(
     }
     config.database.add_defaults(&variables);
     config.trace.add_defaults(&variables);
+    config.clicks.is_retention_explicit = retention::SETTINGS.map(|key| loader.layers.source(key).is_some());
     ConfigError::check(loader.problems)?;
     Ok(Loaded { config, sources: loader.layers.into_sources() })
 }

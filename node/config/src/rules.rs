@@ -79,6 +79,7 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("cache.l1_ttl", bad_ttl.is_some(), &(bad_ttl.unwrap_or_default() + " is not between 1ms and 60s"));
     check("clicks.queue_size", clicks.queue_size == 0, &"must be at least 1");
     check("clicks.keep_quarter_hour_days", clicks.keep_quarter_hour_days == 0, &"must be at least 1");
+    check("clicks.count_interval", clicks.count_interval.get().as_millis() > 20_000, &"must be at most 20s");
     check("clicks.keep_days", clicks.keep_days == 0, &"must be at least 1");
     broken
 }

@@ -23,7 +23,7 @@ const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_pro
      auth.anonymous_create auth.admin_key ids.source ids.fallback ids.headroom ids.min_block ids.max_block \
      cluster.allocators codes.key database.primary_urls cache.redis_url cache.l1_entries cache.l1_ttl \
      clicks.queue_size clicks.keep_days clicks.keep_quarter_hour_days clicks.country_database clicks.country_header \
-     trace.endpoint trace.one_in";
+     clicks.count_interval trace.endpoint trace.one_in";
 /// The settings of the public port that an allocator uses with `cluster.serve_ids`.
 const ID_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_proxies http.drain_delay http.max_body_size \
      http.request_timeout http.limits.guess pages.name pages.color pages.logo resp.listen resp.cert resp.key \

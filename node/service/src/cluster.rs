@@ -111,6 +111,8 @@ pub struct Overview {
     pub worker: Option<Result<(), String>>,
     /// `None` if the node uses no allocators.
     pub contact: Option<Contact>,
+    /// Whether no allocator has answered since the node started.
+    pub never_reached_allocators: bool,
     /// The allocators' status, if an allocator has answered. It may omit namespaces that have no problem.
     pub allocators: Option<ClusterStatus>,
     /// The allocators as the node last knew them, for when none answers.

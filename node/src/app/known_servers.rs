@@ -9,11 +9,13 @@ use stint_id_sources::raft::RaftIds;
 use stint_id_sources::snowflake::SnowflakeIds;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::Database;
+use stint_model::domain::warning::Warning;
 use stint_model::ports::coordination::Availability;
 use stint_redis::server::RedisServer;
 use stint_service::cluster::{Contact, KnownServers, Member, MemberState, Overview, ReservedIds};
 use stint_telemetry::log;
 use stint_telemetry::metrics::{ClickMetrics, Registry};
+use tokio::sync::watch;
 
 use super::own_worker::OwnWorker;
 
@@ -45,6 +47,7 @@ pub(super) struct NodeComponents {
     pub(super) redis: Option<RedisServer>,
     pub(super) countries: Option<Arc<Countries>>,
     pub(super) clicks: Option<ClickMetrics>,
+    pub(super) cleanup_warnings: Option<watch::Receiver<Vec<Warning>>>,
 }
 
 impl NodeComponents {
@@ -61,6 +64,7 @@ impl NodeComponents {
             redis: None,
             countries: None,
             clicks: None,
+            cleanup_warnings: None,
         }
     }
 }
@@ -93,6 +97,7 @@ impl KnownServers for NodeComponents {
                 .iter()
                 .flat_map(RedisServer::refusals)
                 .chain(countries)
+                .chain(self.cleanup_warnings.iter().flat_map(|warnings| warnings.borrow().clone()))
                 .chain(log::warning())
                 .collect(),
             database: self.storage.as_ref().map(|storage| storage.database()),
@@ -102,6 +107,7 @@ impl KnownServers for NodeComponents {
             tenants_with_ids: self.namespaces.as_ref().map_or(0, |source| source.tenants_with_ids()),
             worker: self.snowflakes.clone().map(|ids| OwnWorker(ids).check()),
             contact: self.allocators.as_ref().map(|group| Contact::new(group.availability(), group.is_rejected())),
+            never_reached_allocators: self.allocators.as_ref().is_some_and(|group| !group.was_reached()),
             failing: self.registry.failures.failing(),
             losses: self.registry.losses.ongoing(),
             click_delay: self.clicks.as_ref().map(ClickMetrics::delay).unwrap_or_default(),

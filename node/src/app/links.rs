@@ -6,7 +6,7 @@ use std::time::Duration;
 use stint_api::http::cursor::Cursors;
 use stint_api::http::sessions::Sessions;
 use stint_api::http::state::{Api, IdApi};
-use stint_clicks::{ClickOptions, Clicks};
+use stint_clicks::{ClickOptions, Clicks, OldClicks};
 use stint_config::{ClicksConfig, Config, Span};
 use stint_idgen::{CodeKey, KeyCodec};
 use stint_link_cache::MemoryLinkCache;
@@ -77,8 +77,7 @@ pub(super) fn local_cache(config: &Config, runtime: &Runtime) -> Arc<MemoryLinkC
 fn start_clicks(links: &LinkParts<'_>, registry: &Registry, background: &Tasks, runtime: &Runtime) -> Clicks {
     let options = ClickOptions {
         domains: Some(Arc::clone(&links.settings.targets.own_host.domains) as _),
-        keep_days: links.clicks.keep_days,
-        keep_quarter_hour_days: links.clicks.keep_quarter_hour_days,
+        count_interval: links.clicks.count_interval.get(),
         countries: links.settings.countries.clone(),
         ..ClickOptions::new(links.clicks.queue_size)
     };
@@ -93,7 +92,11 @@ fn start_clicks(links: &LinkParts<'_>, registry: &Registry, background: &Tasks, 
     )
 }
 
-fn start_cleanups(LinkParts { stores, retention, .. }: &LinkParts<'_>, registry: &Registry, background: &Tasks) {
+fn start_cleanups(links: &LinkParts<'_>, parts: &mut IdParts<'_>, clicks: &ClickMetrics) {
+    let (LinkParts { stores, retention, .. }, IdParts { background, registry, known, .. }) = (links, parts);
+    let statistics = OldClicks::new(Arc::clone(&links.click_store), links.clicks.retention());
+    known.cleanup_warnings = Some(statistics.warnings());
+    background.start_endless("click cleanup", keep_clean(statistics, retention.clone(), clicks.cleanup.clone()));
     let keys = tasks::OldIdempotencyKeys(Arc::clone(&stores.links));
     let monitor = registry.task("idempotency-cleanup", "delete old idempotency keys");
     background.start_endless("idempotency cleanup", keep_clean(keys, retention.clone(), monitor));
@@ -107,7 +110,9 @@ fn start_cleanups(LinkParts { stores, retention, .. }: &LinkParts<'_>, registry:
 pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runtime: &Runtime) -> Api {
     let IdParts { background, registry, .. } = parts;
     let clicks = start_clicks(&links, registry, background, runtime);
-    start_cleanups(&links, registry, background);
+    if runtime.cleans_up {
+        start_cleanups(&links, &mut parts, &clicks.metrics);
+    }
     let LinkParts { code_key, mut settings, stores, tiers, .. } = links;
     let (clock, entropy) = (|| Arc::clone(&runtime.clock), || Arc::clone(&runtime.entropy));
     let store = || Arc::clone(&stores.links);

@@ -160,6 +160,7 @@ impl Move<'_> {
             }
         }
         bar.finish_and_clear();
+        fleet.database.copy_retention(source).await?;
         // If the fleet has no allocators, the database still names the allocator of `stint dev` as the source of these
         // link keys. So allocators that are added later must skip the link keys that are already used.
         let source = fleet.allocators_id().unwrap_or_else(|| copy.links.source.clone());

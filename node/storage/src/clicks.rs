@@ -6,6 +6,7 @@ pub(crate) mod leaders;
 pub(crate) mod queue;
 pub(crate) mod reads;
 pub(crate) mod reset;
+pub(crate) mod retention;
 pub(crate) mod rows;
 pub(crate) mod statements;
 pub(crate) mod sums;

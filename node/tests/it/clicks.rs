@@ -2,6 +2,7 @@
 //! twice.
 
 mod batches;
+mod interval;
 mod load;
 mod node;
 mod replay;

@@ -93,6 +93,7 @@ pub(crate) async fn open(dir: &Path, settings: &[(&'static str, &str)], repair: 
     // The log level can be changed only while the subscriber exists.
     Box::leak(Box::new(subscriber));
     let runtime = Runtime {
+        cleans_up: true,
         clock: Arc::new(SystemClock),
         entropy: Arc::new(OsEntropy),
         log_level,

@@ -72,6 +72,14 @@ impl Advice {
                 Self::new("allocators-down", "stintnoleader", "most allocators are down or out of reach", action)
                     .because(error)
             }
+            Finding::AllocatorsNeverReached(error) => Self::new(
+                "allocators-down",
+                "stintnoleader",
+                "no allocator has answered at the addresses in cluster.allocators",
+                "If a host or port there is wrong, correct it and restart this node. Otherwise start the allocators, or \
+                 repair the network. Leave nodes that still work running.",
+            )
+            .because(error),
             Finding::OwnAllocatorStopped(error) => Self::new(
                 "allocator-stopped",
                 DOCTOR,

@@ -35,8 +35,10 @@ struct Seen {
 #[async_trait]
 impl ClickQueue for SimulatedQueue {
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
-        let newest = self.seen.lock().waiting.keys().next_back().copied();
-        Ok(newest.map(|newest| Backlog { since: UnixMs::from_clock(SystemClock.unix_ms()), newest }))
+        let waiting = &self.seen.lock().waiting;
+        let age = waiting.values().next().map_or(Duration::ZERO, |(_, since)| since.elapsed());
+        let since = UnixMs::from_clock(SystemClock.unix_ms()).minus(age);
+        Ok(waiting.keys().next_back().map(|&newest| Backlog { since, newest }))
     }
 
     async fn acquire_lease(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
@@ -75,23 +77,24 @@ impl ClickQueue for SimulatedQueue {
     }
 
     async fn drop_excess(&self, _: u32) -> Result<u64, StoreError> {
-        unreachable!()
+        Ok(0)
     }
 }
 
 /// Gives each partition two batches a second for five minutes, and waits until all are counted.
-async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
+async fn five_minutes(ms_of_one_batch: u64, longest: Duration, interval: Duration) -> Seen {
     let queue = Arc::new(SimulatedQueue {
         time_of_one_batch: Duration::from_millis(ms_of_one_batch),
         transaction_time: TransactionTime { usual: Duration::from_secs(1), longest },
         seen: Mutex::default(),
     });
-    let counter = Counter::new(
+    let mut counter = Counter::new(
         queue.clone(),
         1,
         RetentionClock::embedded(Arc::new(SystemClock)),
         ClickMetrics::new(&Registry::new().unwrap()),
     );
+    counter.interval = interval;
     let (appended, stop) = (counter.appended.clone(), CancellationToken::new());
     let visiting = async {
         for step in 0..600 {
@@ -115,21 +118,29 @@ async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
 #[tokio::test(start_paused = true)]
 async fn clicks_are_at_most_30_s_late_even_if_counting_all_partitions_once_takes_25_s() {
     for ms_of_one_batch in [10, 50, 100, 150, 200, 220] {
-        let seen = five_minutes(ms_of_one_batch, Duration::from_secs(3)).await;
+        let seen = five_minutes(ms_of_one_batch, Duration::from_secs(3), Duration::ZERO).await;
         assert!(seen.longest_delay <= Duration::from_secs(30), "{ms_of_one_batch} ms: {seen:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_database_that_is_fast_enough_rests_between_rounds() {
-    let seen = five_minutes(25, Duration::from_secs(3)).await;
+    let seen = five_minutes(25, Duration::from_secs(3), Duration::ZERO).await;
     assert!(seen.time_counting < Duration::from_secs(45), "{seen:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_backlog_does_not_make_transactions_longer_than_the_database_allows() {
     for longest in [1500, 3000].map(Duration::from_millis) {
-        let seen = five_minutes(300, longest).await;
+        let seen = five_minutes(300, longest, Duration::ZERO).await;
         assert!(seen.longest_transaction <= longest, "{seen:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_the_longest_interval_clicks_stay_below_the_alerts_minute() {
+    for ms_of_one_batch in [1, 100, 220] {
+        let seen = five_minutes(ms_of_one_batch, Duration::from_secs(3), Duration::from_secs(20)).await;
+        assert!((20..50).contains(&seen.longest_delay.as_secs()), "{ms_of_one_batch} ms: {seen:?}");
     }
 }

@@ -117,6 +117,7 @@ fn a_broken_rule_is_named_with_its_source() {
         ("database.pool_size", "0", "must be at least 1"),
         ("cache.l1_ttl", "61s", "1m 1s is not between 1ms and 60s"),
         ("clicks.queue_size", "0", "must be at least 1"),
+        ("clicks.count_interval", "21s", "must be at most 20s"),
         ("clicks.keep_days", "0", "must be at least 1"),
     ];
     for (key, value, reason) in broken {

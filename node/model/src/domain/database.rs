@@ -25,7 +25,7 @@ pub struct Database {
     pub clock_offset_ms: Option<i64>,
     /// Who holds the oldest snapshot on the primary, and for how long, if that is too long.
     pub old_snapshot: Option<String>,
-    /// What else is wrong, with its cure: sequences that are behind, or settings that are missing behind a pooler.
+    /// What else is wrong, with its cure, such as missing triggers or sequences that are behind.
     pub warnings: Vec<Warning>,
 }
 

@@ -6,6 +6,7 @@ pub mod count;
 pub mod figures;
 pub mod leaders;
 pub mod period;
+pub mod retention;
 pub mod subject;
 pub mod tally;
 pub mod values;

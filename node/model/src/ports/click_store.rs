@@ -16,6 +16,7 @@ use crate::domain::access::OwnerId;
 use crate::domain::short_domain::DomainId;
 use crate::domain::statistics::leaders::Leaders;
 use crate::domain::statistics::period::{Day, Quarter, Window};
+use crate::domain::statistics::retention::StoredRetention;
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::History;
 use crate::domain::timestamp::UnixMs;
@@ -137,6 +138,12 @@ pub trait ClickStore: ClickQueue {
     /// The salts of a day and the next one, which all nodes share. If there are none yet, the `proposed` ones are
     /// stored. The salts of earlier days are deleted.
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError>;
+
+    /// What the primary knows about the retention of days, and of quarter hours.
+    async fn retention(&self) -> Result<[StoredRetention; 2], StoreError>;
+
+    /// Remembers the value of a setting from `retention::SETTINGS`.
+    async fn remember_retention(&self, setting: &str, days: u16) -> Result<(), StoreError>;
 
     /// Deletes some of the deduplication records for chunks of clicks that were last added before `moment`. Returns how
     /// many; 0 means that none are left.

@@ -43,6 +43,8 @@ pub enum Finding {
         links_last: Option<Duration>,
         error: String,
     },
+    /// No allocator has ever answered this node, and the last error.
+    AllocatorsNeverReached(String),
     /// The allocator in the node's own process has stopped, and why.
     OwnAllocatorStopped(String),
     /// The node can't renew the lease of its Snowflake worker ID.
@@ -139,6 +141,7 @@ impl Finding {
             Self::GrantedTwice
                 | Self::Rejected(_)
                 | Self::NoNewIds { .. }
+                | Self::AllocatorsNeverReached(_)
                 | Self::OwnAllocatorStopped(_)
                 | Self::NoWorkerId(_)
                 | Self::PatternPaused { .. }
@@ -258,6 +261,7 @@ impl Overview {
         let ids = match self.contact.clone() {
             Some(Contact::Rejected(error)) => Some(Finding::Rejected(error)),
             Some(Contact::Lost(error)) if self.is_embedded => Some(Finding::OwnAllocatorStopped(error)),
+            Some(Contact::Lost(error)) if self.never_reached_allocators => Some(Finding::AllocatorsNeverReached(error)),
             Some(Contact::Lost(error)) => {
                 Some(Finding::NoNewIds { links_last: self.links_last_without_allocators(), error })
             }

@@ -55,6 +55,7 @@ impl Rehearsal<'_> {
         if !config.cluster.allocators.is_empty() {
             self.found.contact = Some(Contact::new(allocators.ask_for_leader().await, allocators.is_rejected()));
             self.found = std::mem::take(&mut self.found).with_status_of(&*allocators, SystemClock.unix_ms()).await;
+            self.found.never_reached_allocators = !allocators.was_reached();
         }
         if !config.cluster.peers.is_empty() {
             self.found.free_bytes = free_bytes(&config.cluster.data_dir);

@@ -30,6 +30,7 @@ fn start(allocator: &Arc<CuttableAllocator>) -> ServeNode {
     // The log level can only be changed while the subscriber exists.
     Box::leak(Box::new(subscriber));
     let runtime = Runtime {
+        cleans_up: true,
         clock: Arc::new(SystemClock),
         entropy: Arc::new(OsEntropy),
         log_level,

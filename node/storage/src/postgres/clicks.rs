@@ -16,6 +16,7 @@ use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::statistics::leaders::Leaders;
 use stint_model::domain::statistics::period::{Day, Quarter, Window};
+use stint_model::domain::statistics::retention::{SETTINGS, StoredRetention};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
@@ -29,7 +30,7 @@ use super::failed;
 use super::servers::Servers;
 use crate::clicks::reads::{clicks_of_each, history};
 use crate::clicks::rows::totals;
-use crate::clicks::{reset, sums};
+use crate::clicks::{reset, retention, sums};
 use crate::columns::key;
 
 /// Counts clicks in Postgres.
@@ -169,19 +170,33 @@ impl ClickStore for PgClickStore {
             let mut salts = proposed;
             for (day, salt) in (day.0..).zip(&mut salts) {
                 // If two nodes do this at the same time, both get the salt of the first.
-                let stored: Vec<u8> = sqlx::query_scalar(
-                    "INSERT INTO visitor_salts AS held (day, salt) VALUES ($1, $2)
-                     ON CONFLICT (day) DO UPDATE SET salt = held.salt RETURNING salt",
-                )
-                .bind(day)
-                .bind(salt.to_vec())
-                .fetch_one(&primary.pool)
-                .await?;
+                let propose =
+                    sqlx::query("INSERT INTO visitor_salts (day, salt) VALUES ($1, $2) ON CONFLICT (day) DO NOTHING");
+                propose.bind(day).bind(salt.to_vec()).execute(&primary.pool).await?;
+                let find = sqlx::query_scalar("SELECT salt FROM visitor_salts WHERE day = $1").bind(day);
+                // A node whose clock is ahead may have deleted the day again.
+                let Some::<Vec<u8>>(stored) = find.fetch_optional(&primary.pool).await? else { continue };
                 *salt = Salt::try_from(stored).map_err(|_| sqlx::Error::Decode("a salt has 16 bytes".into()))?;
             }
             Ok(salts)
         };
         self.servers.run_on(&primary, reading).await.map_err(failed("read the salts of visitors"))
+    }
+
+    async fn retention(&self) -> Result<[StoredRetention; 2], StoreError> {
+        // The indexes are on `-day` and `-quarter`.
+        let find = "SELECT (SELECT value FROM settings WHERE name = $1), (SELECT value FROM settings WHERE name = $2),
+                           (SELECT -max(-day) FROM click_days), (SELECT -max(-quarter) FROM click_quarters)";
+        let primary = self.servers.primary()?;
+        let find = sqlx::query_as(find).bind(SETTINGS[0]).bind(SETTINGS[1]).fetch_one(&primary.pool);
+        self.servers.run_on(&primary, find).await.map(retention::decode).map_err(failed("read the retention"))
+    }
+
+    async fn remember_retention(&self, setting: &str, days: u16) -> Result<(), StoreError> {
+        let remember = |pool: PgPool| async move {
+            sqlx::query(retention::REMEMBER).bind(setting).bind(days.to_string()).execute(&pool).await.map(drop)
+        };
+        self.write("remember the retention", remember).await
     }
 
     async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError> {

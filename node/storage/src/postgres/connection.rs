@@ -7,8 +7,8 @@
 use std::io;
 use std::time::Duration;
 
-use sqlx::AssertSqlSafe;
-use sqlx::postgres::{PgConnection, PgPoolOptions};
+use sqlx::postgres::{PgConnection, PgPoolOptions, PgRow};
+use sqlx::{AssertSqlSafe, Executor as _};
 
 /// How long the server may work on one statement. The slowest are batches of 512 links that wait for another batch's
 /// locks.
@@ -37,6 +37,12 @@ pub(super) const SESSION_SETTINGS: [(&str, &str); 6] = [
     // JIT compilation takes longer than running these statements.
     ("jit", "off"),
 ];
+
+/// Runs a query that waits for no lock, because the health check must not wait for a migration.
+pub(super) async fn fetch_unless_locked(connection: &mut PgConnection, query: &str) -> sqlx::Result<Vec<PgRow>> {
+    let query = format!("/* stint check */ SET LOCAL lock_timeout = '50ms'; {query}");
+    connection.fetch_all(sqlx::raw_sql(AssertSqlSafe(query))).await
+}
 
 /// Commits wait for the disk even if the server is configured otherwise: acknowledged writes must not be lost, and if
 /// the database forgot which link keys are used, the same keys would be issued twice.

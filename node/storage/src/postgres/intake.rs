@@ -11,6 +11,7 @@ mod checks;
 use futures_util::TryStreamExt as _;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection};
+use stint_model::domain::statistics::retention;
 use stint_model::ports::link_store::LaneMark;
 
 use super::MigrateError;
@@ -159,6 +160,18 @@ impl Intake {
             return Err(TransferError::Differs { table: table.name, found: found.rows, expected: table.rows() });
         }
         self.execute(&format!("ANALYZE {}", table.name)).await?;
+        self.commit().await
+    }
+
+    /// Copies the remembered retention of statistics. Whatever nodes have recorded in the empty database is replaced.
+    pub async fn copy_retention(&mut self, source: &mut Source) -> Result<(), TransferError> {
+        self.begin_step().await?;
+        for name in retention::SETTINGS {
+            match source.setting(name).await? {
+                Some(days) => self.set(name, &days).await?,
+                None => self.execute(&format!("DELETE FROM settings WHERE name = '{name}'")).await?,
+            }
+        }
         self.commit().await
     }
 

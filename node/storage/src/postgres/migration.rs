@@ -6,7 +6,9 @@ mod patience;
 use sqlx::Connection as _;
 
 use super::connection::code;
-use super::schema::{READING, SchemaError, explain, exposure, fitting, narrow_encoding, newest, tables_elsewhere};
+use super::schema::{
+    READING, SchemaError, explain, exposure, fitting, incomplete, narrow_encoding, newest, tables_elsewhere,
+};
 use super::servers::{ProbeError, Writable, connect_writable};
 use crate::migrations;
 
@@ -60,11 +62,18 @@ pub async fn migrate_primary(urls: &[&str], say: &(dyn Fn(&str) + Sync)) -> Resu
     for migration in migrations::postgres().iter() {
         if before.iter().all(|made| made.version != migration.version) {
             let applied = patience::apply_when_unblocked(&mut connection, migration, before.is_empty(), say).await;
+            if applied.is_err() {
+                // A missing primary key can be the cause.
+                for warning in incomplete(&mut connection).await.unwrap_or_default() {
+                    say(&format!("warning: {warning}"));
+                }
+            }
             applied.map_err(|error| explain_migration(&server, error))?;
         }
     }
     let now = fitting(&mut connection, &server).await?;
     warnings.extend(exposure(&mut connection).await.map(|warning| warning.to_string()));
+    warnings.extend(incomplete(&mut connection).await.iter().flatten().map(ToString::to_string));
     // An error while closing doesn't matter, because everything is done.
     drop(connection.close().await);
     Ok(MigrateReport { server, before: newest(&before), now: newest(&now).unwrap_or_default(), warnings })

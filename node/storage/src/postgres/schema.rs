@@ -5,12 +5,14 @@
 //! reject the node.
 
 mod access;
+mod completeness;
 
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
 use sqlx::{Executor as _, FromRow as _};
 use stint_model::domain::warning::Warning;
 
 pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere};
+pub(super) use self::completeness::incomplete;
 use super::connection::code;
 use super::refusal::is_permanent;
 use crate::migrations;

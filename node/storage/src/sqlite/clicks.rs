@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use stint_idgen::Key;
 use stint_model::domain::statistics::leaders::Leaders;
 use stint_model::domain::statistics::period::{Day, Quarter, Window};
+use stint_model::domain::statistics::retention::{SETTINGS, StoredRetention};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
@@ -21,7 +22,7 @@ use stint_model::ports::link_store::StoreError;
 use super::{SqliteStore, begin, failed};
 use crate::clicks::reads::{clicks_of_each, history};
 use crate::clicks::rows::totals;
-use crate::clicks::{reset, sums};
+use crate::clicks::{reset, retention, sums};
 use crate::columns::key;
 
 #[async_trait]
@@ -134,6 +135,21 @@ impl ClickStore for SqliteStore {
         }
         writer.done();
         Ok(salts)
+    }
+
+    async fn retention(&self) -> Result<[StoredRetention; 2], StoreError> {
+        let find = "SELECT (SELECT value FROM settings WHERE name = ?), (SELECT value FROM settings WHERE name = ?),
+                           (SELECT min(day) FROM click_days), (SELECT min(quarter) FROM click_quarters)";
+        let find = sqlx::query_as(find).bind(SETTINGS[0]).bind(SETTINGS[1]).fetch_one(&self.readers);
+        find.await.map(retention::decode).map_err(failed("read the retention"))
+    }
+
+    async fn remember_retention(&self, setting: &str, days: u16) -> Result<(), StoreError> {
+        let mut writer = self.writer().await?;
+        let remember = sqlx::query(retention::REMEMBER).bind(setting).bind(days.to_string());
+        remember.execute(&mut *writer).await.map_err(failed("remember the retention"))?;
+        writer.done();
+        Ok(())
     }
 
     async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError> {

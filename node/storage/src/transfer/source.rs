@@ -8,6 +8,7 @@ use serde_json::json;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteRow, SqliteSynchronous};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, SqliteConnection};
 use stint_model::domain::access::OwnerId;
+use stint_model::domain::statistics::retention;
 use stint_model::domain::target_url::UrlHash;
 
 use super::text::Written;
@@ -47,7 +48,8 @@ impl Source {
             return Err(TransferError::Unknown(format!("the table {name}")));
         }
         let settings = self.texts("SELECT name FROM settings".to_owned()).await?;
-        if let Some(name) = settings.iter().find(|name| !SETTINGS.contains(&name.as_str())) {
+        let is_known = |name: &str| SETTINGS.contains(&name) || retention::SETTINGS.contains(&name);
+        if let Some(name) = settings.iter().find(|name| !is_known(name)) {
             return Err(TransferError::Unknown(format!("the row {name} of the table settings")));
         }
         self.convert_targets().await?;
@@ -67,6 +69,10 @@ impl Source {
             tables.push(table);
         }
         Ok(tables)
+    }
+
+    pub(crate) async fn setting(&mut self, name: &'static str) -> Result<Option<String>, TransferError> {
+        Ok(self.texts(format!("SELECT value FROM settings WHERE name = '{name}'")).await?.pop())
     }
 
     pub fn lines<'a>(&'a mut self, table: &'a Table) -> Lines<'a> {

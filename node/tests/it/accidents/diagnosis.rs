@@ -156,3 +156,14 @@ async fn small_blocks_are_no_finding_while_new_ones_arrive() {
     assert_eq!(diagnosis(&client).await["findings"], json!([]));
     assert_eq!(sample("refill_failing").await, Some(0.0));
 }
+
+#[tokio::test]
+async fn a_wrong_port_for_the_allocators_fails_the_check_of_a_rollout_and_is_named() {
+    let fleet = Fleet::small(0).await;
+    let wrong = crate::support::free_address();
+    let settings = [("STINT_IDS__SOURCE", "raft"), ("STINT_CLUSTER__ALLOCATORS", &wrong)];
+    let node = fleet.serve(1, &settings).await;
+    finds(&node.client(), &["the addresses in cluster.allocators"]).await;
+    assert_eq!(node.client().get("/health").await.status, 503);
+    assert!(fleet.doctor(&[], &settings).await["summary"].to_string().contains("cluster.allocators"));
+}

@@ -15,6 +15,7 @@ use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
 use stint_model::domain::statistics::leaders::Leaders;
 use stint_model::domain::statistics::period::{Day, Quarter, Window};
+use stint_model::domain::statistics::retention::StoredRetention;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
@@ -204,6 +205,14 @@ impl ClickStore for Database {
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
         self.store.visitor_salts(day, proposed).await
+    }
+
+    async fn retention(&self) -> Result<[StoredRetention; 2], StoreError> {
+        self.store.retention().await
+    }
+
+    async fn remember_retention(&self, setting: &str, days: u16) -> Result<(), StoreError> {
+        self.store.remember_retention(setting, days).await
     }
 
     async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError> {

@@ -1,10 +1,12 @@
 //! Every click is counted exactly once, with a real Redis and Postgres, even if nodes die, servers fail or data arrives
 //! twice.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use stint_clicks::ClickOptions;
 use stint_model::ports::click_queue::ClickQueue as _;
+use stint_model::ports::clock::{Clock, SystemClock};
 
 use super::node::{Database, Fault, Node, fresh_database, migrate, options};
 use crate::support::{Postgres, Redis, eventually};
@@ -272,4 +274,40 @@ async fn a_node_does_not_rest_while_the_stream_has_more_than_one_read_takes() {
     let sleepy = ClickOptions { poll_every: Duration::from_hours(1), ..options(QUEUE_SIZE) };
     let _node = Node::start(&database, Some(&redis), sleepy);
     database.wait_for_clicks(1, 40).await;
+}
+
+/// The clock of a node and its database, so many days ahead of Redis' clock.
+#[derive(Debug)]
+struct DaysAhead(u64);
+
+impl Clock for DaysAhead {
+    fn unix_ms(&self) -> u64 {
+        SystemClock.unix_ms() + self.0 * 86_400_000
+    }
+
+    fn monotonic(&self) -> Duration {
+        SystemClock.monotonic()
+    }
+}
+
+#[tokio::test]
+async fn clicks_count_once_although_the_clock_of_redis_is_a_week_behind() {
+    let (redis, database) = (Redis::start(), Database::at(&fresh_database().await));
+    let start = |days| Node::start_with(&database, Some(&redis), options(QUEUE_SIZE), Arc::new(DaysAhead(days)));
+    database.set(Fault::Unreachable);
+    let node = start(7);
+    node.follow(5, 10);
+    eventually("the clicks are in Redis", || async { node.chunks("streamed") > 0 }).await;
+    let dump = redis.keep_dump();
+    database.set(Fault::None);
+    database.wait_for_clicks(5, 50).await;
+    node.stop().await;
+    // Redis returns to the dump: while the database remembers the chunk, and when it may have forgotten it.
+    for (days, outcome) in [(7, "consumed"), (15, "stale")] {
+        redis.restore(&dump);
+        let node = start(days);
+        eventually(outcome, || async { node.chunks(outcome) > 0 }).await;
+        node.stop().await;
+        assert_eq!(database.counted(5).await, 50);
+    }
 }

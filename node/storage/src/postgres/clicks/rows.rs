@@ -86,10 +86,14 @@ async fn note_leaders(transaction: &mut Transaction<'_, Postgres>, links: &Conte
     if subjects.is_empty() {
         return Ok(());
     }
+    // With `WHERE false`, an existing row is locked, but not written again.
     let lock = "INSERT INTO click_leaders AS held (key, day, links)
                 SELECT key, day, '' FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, day) ORDER BY key, day
-                ON CONFLICT (key, day) DO UPDATE SET links = held.links RETURNING key, day, links";
-    let changed = links.changed(sqlx::query_as(lock).bind(subjects).bind(days).fetch_all(&mut **transaction).await?);
+                ON CONFLICT (key, day) DO UPDATE SET links = held.links WHERE false";
+    sqlx::query(lock).bind(&subjects).bind(&days).execute(&mut **transaction).await?;
+    let read = "SELECT key, day, links FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, day)
+                JOIN click_leaders USING (key, day)";
+    let changed = links.changed(sqlx::query_as(read).bind(subjects).bind(days).fetch_all(&mut **transaction).await?);
     if changed.is_empty() {
         return Ok(());
     }

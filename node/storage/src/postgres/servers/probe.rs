@@ -12,10 +12,12 @@ use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use super::snapshots::OldestSnapshot;
 use super::{pooler, sequences, standbys};
+use crate::postgres::schema::incomplete;
 
 /// How long a check may take.
 const CHECK_DEADLINE: Duration = Duration::from_secs(2);
-/// How often a health check also reads the role's limits ([`Allowance`]), the sequences and the [`OldestSnapshot`].
+/// How often a health check also reads the role's limits ([`Allowance`]), the sequences, the triggers and indexes,
+/// and the [`OldestSnapshot`].
 const ALLOWANCE_EVERY: Duration = Duration::from_secs(10);
 
 /// Checks one server repeatedly.
@@ -32,6 +34,7 @@ pub(super) struct Probe<'a> {
     snapshot: Option<OldestSnapshot>,
     pooler_warning: Option<Warning>,
     sequence_warning: Option<Warning>,
+    schema_warnings: Vec<Warning>,
     /// Why the server has rejected the last new connection.
     refusal: Option<String>,
 }
@@ -48,6 +51,7 @@ impl<'a> Probe<'a> {
             snapshot: None,
             pooler_warning: None,
             sequence_warning: None,
+            schema_warnings: Vec::new(),
             refusal: None,
         }
     }
@@ -124,11 +128,21 @@ impl<'a> Probe<'a> {
                 Err(sqlx::Error::Database(_)) => {}
                 warning => self.sequence_warning = warning?,
             }
+            match incomplete(connection).await {
+                Err(sqlx::Error::Database(_)) => {}
+                warnings => self.schema_warnings = warnings?,
+            }
         }
         let old_snapshot = self.snapshot.as_ref().and_then(OldestSnapshot::complaint);
         Ok(Check {
             old_snapshot,
-            warnings: self.sequence_warning.iter().chain(&self.pooler_warning).cloned().collect(),
+            warnings: self
+                .schema_warnings
+                .iter()
+                .chain(&self.sequence_warning)
+                .chain(&self.pooler_warning)
+                .cloned()
+                .collect(),
             allowance: self.allowance,
             refusal: self.refusal.clone(),
             ..found

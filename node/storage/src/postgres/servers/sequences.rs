@@ -1,9 +1,10 @@
 //! Finds sequences that are behind the rows of their tables. Logical replication copies only the rows, so after a move,
 //! new rows get numbers that are taken or out of order.
 
-use sqlx::postgres::PgRow;
-use sqlx::{AssertSqlSafe, Executor as _, FromRow as _, PgConnection};
+use sqlx::{FromRow as _, PgConnection};
 use stint_model::domain::warning::Warning;
+
+use crate::postgres::connection::fetch_unless_locked;
 
 /// Each table with an identity column, that column, and the number before its sequence's first.
 const SEQUENCES: [(&str, &str, u8); 7] = [
@@ -20,11 +21,11 @@ const SEQUENCES: [(&str, &str, u8); 7] = [
 /// [`sqlx::Error::Database`] if a table is locked or missing.
 pub(super) async fn check(connection: &mut PgConnection) -> sqlx::Result<Option<Warning>> {
     let (mut tables, mut cures) = (Vec::new(), Vec::new());
-    for row in fetch(connection, &SEQUENCES.map(select_if_behind).join(" UNION ALL ")).await? {
+    for row in fetch_unless_locked(connection, &SEQUENCES.map(select_if_behind).join(" UNION ALL ")).await? {
         let (table, sequence, highest, may_select) = <(String, String, String, bool)>::from_row(&row)?;
         // After `RESTART WITH`, a sequence has no last value until it is used. Only its own row has the next value.
         let is_ahead = format!("SELECT FROM {sequence} WHERE last_value > ({highest})");
-        if !may_select || fetch(connection, &is_ahead).await?.is_empty() {
+        if !may_select || fetch_unless_locked(connection, &is_ahead).await?.is_empty() {
             tables.push(table);
             cures.push(format!("SELECT setval('{}', ({highest}));", sequence.replace('\'', "''")));
         }
@@ -35,12 +36,6 @@ pub(super) async fn check(connection: &mut PgConnection) -> sqlx::Result<Option<
             format!("run `{}` as the owner of the tables", cures.join(" ")),
         )
     }))
-}
-
-/// Runs a query that waits for no lock, because the health check must not wait for a migration.
-async fn fetch(connection: &mut PgConnection, query: &str) -> sqlx::Result<Vec<PgRow>> {
-    let query = format!("/* stint check */ SET LOCAL lock_timeout = '50ms'; {query}");
-    connection.fetch_all(sqlx::raw_sql(AssertSqlSafe(query))).await
 }
 
 /// Selects the table, its sequence, a query for its highest number, and whether the sequence's row may be read. The

@@ -59,7 +59,10 @@ impl Servers {
     pub fn database(&self, clock: &dyn Clock) -> Database {
         let state = self.tracker.state();
         let ServersStatus { primary, replicas, problem, .. } = self.status_in(&state);
-        let check = state.current.and_then(|index| state.seen[index].check.as_ref()?.as_ref().ok());
+        let check_of = |index: usize| state.seen[index].check.as_ref()?.as_ref().ok();
+        let check = state.current.and_then(check_of);
+        // A warning may explain why the server refuses this node's writes.
+        let held_back = state.held_back.and_then(|(index, _)| check_of(index));
         let candidates = self.tracker.servers.iter().zip(&state.seen).filter(|(server, _)| server.may_be_primary);
         let last = state.last.and_then(|(index, _)| state.seen[index].check.as_ref());
         let slow = last.filter(|check| check.as_ref().is_err_and(ProbeError::is_slow)).map(|_| Cause::TooSlow);
@@ -73,7 +76,7 @@ impl Servers {
                 .or_else(|| self.write_blocker_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
             clock_offset_ms: check.and(state.database_ms()).and_then(|ms| clock.unix_ms().checked_signed_diff(ms)),
-            warnings: check.map(|check| check.warnings.clone()).unwrap_or_default(),
+            warnings: check.or(held_back).map(|check| check.warnings.clone()).unwrap_or_default(),
             old_snapshot: check.and_then(|check| check.old_snapshot.clone()),
             connections: state
                 .allowance

@@ -84,8 +84,10 @@ async fn note_leaders(transaction: &mut Transaction<'_, Sqlite>, links: &Contend
         stored.push((subject, day, found.unwrap_or_default()));
     }
     for (subject, day, links) in links.changed(stored) {
-        let put = sqlx::query("INSERT OR REPLACE INTO click_leaders (key, day, links) VALUES (?, ?, ?)");
-        put.bind(subject).bind(day).bind(links).execute(&mut **transaction).await?;
+        // `INSERT OR REPLACE` would also rewrite the indexes.
+        let put = "INSERT INTO click_leaders (key, day, links) VALUES (?, ?, ?)
+                   ON CONFLICT (key, day) DO UPDATE SET links = excluded.links";
+        sqlx::query(put).bind(subject).bind(day).bind(links).execute(&mut **transaction).await?;
     }
     Ok(())
 }

@@ -1,0 +1,163 @@
+//! Finds the triggers and indexes that the applied migrations have created, but that are missing or don't work.
+//!
+//! `pg_restore` creates them last. If it is interrupted, the database has all tables and the right version.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use sqlx::{FromRow as _, PgConnection};
+use stint_model::domain::warning::Warning;
+
+use super::newest_known;
+use crate::migrations;
+use crate::postgres::connection::fetch_unless_locked;
+
+/// How many triggers, and how many indexes, a warning names.
+const MAX_NAMED: usize = 20;
+
+/// A trigger or an index.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Object {
+    is_trigger: bool,
+    table: String,
+    /// A primary key is always `TABLE_pkey` here, even if a tool has renamed it.
+    name: String,
+}
+
+/// The objects of the newest schema, each with the version that has created it.
+static EXPECTED: LazyLock<BTreeMap<Object, i64>> = LazyLock::new(|| {
+    let mut expected = BTreeMap::new();
+    for migration in migrations::postgres().iter() {
+        let lines: Vec<_> = migration.sql.as_str().lines().filter_map(|line| line.split("--").next()).collect();
+        for object in lines.join("\n").split(';').flat_map(created_by) {
+            expected.entry(object).or_insert(migration.version);
+        }
+    }
+    expected
+});
+
+/// Understands only the statements that the migrations use. A test compares the result with a real database.
+fn created_by(statement: &str) -> Vec<Object> {
+    let object = |is_trigger, table: &str, name: &str| Object { is_trigger, table: table.into(), name: name.into() };
+    match statement.split_whitespace().filter(|word| *word != "UNIQUE").collect::<Vec<_>>()[..] {
+        ["CREATE", kind @ ("INDEX" | "TRIGGER"), name, ref rest @ ..] => {
+            let table = rest.iter().skip_while(|word| **word != "ON").nth(1);
+            Vec::from_iter(table.map(|table| object(kind == "TRIGGER", table, name)))
+        }
+        ["CREATE", "TABLE", table, ..] => {
+            let unique = statement.lines().filter_map(unique_columns).map(|columns| format!("{table}_{columns}_key"));
+            unique.chain([format!("{table}_pkey")]).map(|name| object(false, table, &name)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// `a_b` for the line `UNIQUE (a, b)`, and `a` for the line `a text UNIQUE`.
+fn unique_columns(line: &str) -> Option<String> {
+    let (column, list) = line.split_once("UNIQUE")?;
+    Some(column.split_whitespace().next().unwrap_or_else(|| list.trim_matches([' ', '(', ')', ','])).replace(", ", "_"))
+}
+
+/// Warnings with their cures. Other triggers and indexes than Stint's are ignored. Fails with
+/// [`sqlx::Error::Database`] if the table of migrations is locked or missing.
+pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sqlx::Result<Vec<Warning>> {
+    let (version, found) = read(connection).await?;
+    // A newer release may have dropped something.
+    let expected = EXPECTED.iter().filter(|(_, since)| (**since..=newest_known()).contains(&version));
+    let faulty = expected.map(|(object, _)| object).filter(|object| found.get(object) != Some(&true));
+    let (broken, missing): (Vec<_>, Vec<_>) = faulty.partition(|object| found.contains_key(object));
+    let mut warnings = Vec::new();
+    if !missing.is_empty() {
+        warnings.push(Warning::new(
+            format!("some features will fail, because the database lacks {}", describe(&missing, ["", ""])),
+            "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
+             restore\" in docs/running/backup.md",
+        ));
+    }
+    if !broken.is_empty() {
+        let cures: Vec<_> = broken.iter().map(|object| object.repair()).collect();
+        warnings.push(Warning::new(
+            format!("some features will fail, because the database has {}", describe(&broken, ["disabled ", "invalid "])),
+            format!(
+                "run `{}` as the owner of the tables, then see \"After an interrupted restore\" in docs/running/backup.md",
+                cures.join(" ")
+            ),
+        ));
+    }
+    Ok(warnings)
+}
+
+/// The schema's version, and whether each trigger and index of Stint's tables works.
+async fn read(connection: &mut PgConnection) -> sqlx::Result<(i64, BTreeMap<Object, bool>)> {
+    let tables: BTreeSet<_> = EXPECTED.keys().map(|object| &*object.table).collect();
+    let query = format!(
+        "SELECT (SELECT coalesce(max(version), 0) FROM _sqlx_migrations), is_trigger, of_table, name, works
+         FROM unnest('{{{}}}'::text[]) AS of_table LEFT JOIN LATERAL (
+             SELECT true, tgname::text, tgenabled IN ('O', 'A') FROM pg_trigger
+             WHERE tgrelid = to_regclass(of_table) AND NOT tgisinternal
+             UNION ALL
+             SELECT false, CASE WHEN indisprimary THEN of_table || '_pkey' ELSE relname::text END, indisvalid
+             FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass(of_table)
+         ) AS objects (is_trigger, name, works) ON true",
+        Vec::from_iter(tables).join(",")
+    );
+    let (mut version, mut found) = (0, BTreeMap::new());
+    for row in fetch_unless_locked(connection, &query).await? {
+        let row = <(i64, Option<bool>, String, Option<String>, Option<bool>)>::from_row(&row)?;
+        version = row.0;
+        if let (_, Some(is_trigger), table, Some(name), Some(works)) = row {
+            found.insert(Object { is_trigger, table, name }, works);
+        }
+    }
+    Ok((version, found))
+}
+
+/// For example, "1 disabled trigger (links.a) and 2 invalid indexes (b, c)".
+fn describe(objects: &[&Object], adjectives: [&str; 2]) -> String {
+    let kinds = [(true, "trigger", "triggers"), (false, "index", "indexes")].into_iter().zip(adjectives);
+    let lists = kinds.filter_map(|((is_trigger, one, many), adjective)| {
+        let mut names: Vec<_> = objects.iter().filter(|it| it.is_trigger == is_trigger).map(|it| it.label()).collect();
+        let count = names.len();
+        if count > MAX_NAMED {
+            names.splice(MAX_NAMED.., ["…".to_owned()]);
+        }
+        let noun = if count == 1 { one } else { many };
+        (count > 0).then(|| format!("{count} {adjective}{noun} ({})", names.join(", ")))
+    });
+    lists.collect::<Vec<_>>().join(" and ")
+}
+
+impl Object {
+    fn label(&self) -> String {
+        if self.is_trigger { format!("{}.{}", self.table, self.name) } else { self.name.clone() }
+    }
+
+    fn repair(&self) -> String {
+        let Self { is_trigger, table, name } = self;
+        if *is_trigger {
+            format!("ALTER TABLE {table} ENABLE TRIGGER {name};")
+        } else {
+            format!("REINDEX INDEX {name};")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sqlx::Connection as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn every_schema_is_complete_and_nothing_that_postgres_has_is_overlooked() {
+        let url = tokio::task::spawn_blocking(stint_testbed::postgres::fresh_database).await.unwrap();
+        let (mut connection, migrations) = (PgConnection::connect(&url).await.unwrap(), migrations::postgres());
+        for migration in migrations.iter() {
+            migrations.run_to(migration.version, &mut connection).await.unwrap();
+            assert_eq!(incomplete(&mut connection).await.unwrap(), [], "{}", migration.version);
+        }
+        let (_, found) = read(&mut connection).await.unwrap();
+        assert_eq!(found.keys().collect::<Vec<_>>(), EXPECTED.keys().collect::<Vec<_>>());
+        assert!(found.len() > 70);
+    }
+}
