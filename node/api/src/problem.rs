@@ -20,6 +20,7 @@ use std::sync::Arc;
 pub use catalogue::ProblemKind;
 pub use failures::Failures;
 use http::StatusCode;
+use stint_model::domain::timestamp::UnixMs;
 use stint_service::limits::Excess;
 
 /// How many characters a detail and the name of a field can have. Both may quote the request.
@@ -35,8 +36,19 @@ pub struct Problem {
     retry_after: Option<u64>,
     excess: Option<Box<Excess>>,
     is_guess: bool,
-    origin: Option<Box<str>>,
+    for_page: Option<Box<PageData>>,
     source: Option<Arc<dyn Error + Send + Sync>>,
+}
+
+/// What the page for a visitor shows of a problem. Its other words are in the visitor's language.
+#[derive(Clone, Debug)]
+pub(crate) enum PageData {
+    /// The site from which the visitor came, for the form that asks for a password.
+    Origin(String),
+    /// When the link begins or has ceased to work.
+    Time(UnixMs),
+    /// Why the link is disabled, in its owner's words.
+    Reason(String),
 }
 
 impl Problem {
@@ -50,7 +62,7 @@ impl Problem {
             retry_after,
             excess: None,
             is_guess: false,
-            origin: None,
+            for_page: None,
             source: None,
         }
     }
@@ -115,16 +127,13 @@ impl Problem {
         self.is_guess
     }
 
-    /// Adds the site from which the visitor came, for the form that asks for a password.
     #[must_use]
-    pub(crate) fn coming_from(mut self, origin: Option<&str>) -> Self {
-        self.origin = origin.map(Into::into);
-        self
+    pub(crate) fn with_page_data(self, data: Option<PageData>) -> Self {
+        Self { for_page: data.map(Box::new), ..self }
     }
 
-    /// The site from which the visitor came.
-    pub fn origin(&self) -> Option<&str> {
-        self.origin.as_deref()
+    pub(crate) fn page_data(&self) -> Option<&PageData> {
+        self.for_page.as_deref()
     }
 
     pub const fn kind(&self) -> ProblemKind {

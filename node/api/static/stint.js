@@ -3,7 +3,6 @@
 //   <button data-copy="text">                  copies the text
 //   <form data-inline>                         is submitted without loading the page again
 //   <form data-busy="text">                    shows the text on the pressed button until the next page is there
-//   <form data-unsaved="question">             once it is edited, asks before another form is sent
 //   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
 //   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, until one is cleared
@@ -23,7 +22,9 @@ document.body.append(status);
 
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 const cookiePath = document.querySelector("[data-zone-cookie]")?.dataset.zoneCookie;
-if (zone && cookiePath) document.cookie = `stint_zone=${zone}; Path=${cookiePath}; Max-Age=2592000; SameSite=Lax`;
+// After a cookie was written, Chromium no longer keeps earlier pages for its Back button.
+const isZoneKnown = document.cookie.split("; ").includes(`stint_zone=${zone}`);
+if (zone && cookiePath && !isZoneKnown) document.cookie = `stint_zone=${zone}; Path=${cookiePath}; Max-Age=2592000; SameSite=Lax`;
 const chooseZone = () => {
   const list = document.querySelector("[data-own-zone]");
   if (zone && list && list.value !== zone) list.add(new Option(zone, zone, true, true), 0);
@@ -68,12 +69,6 @@ document.addEventListener("click", async (event) => {
     status.textContent = "";
     delete button.dataset.copied;
   }, 2000);
-});
-
-document.addEventListener("input", ({ target }) => target.form?.setAttribute("data-edited", ""));
-document.addEventListener("submit", (event) => {
-  const edited = document.querySelector("[data-unsaved][data-edited]");
-  if (edited && edited !== event.target && !confirm(edited.dataset.unsaved)) event.preventDefault();
 });
 
 document.addEventListener("submit", async (event) => {

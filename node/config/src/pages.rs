@@ -21,6 +21,9 @@ pub struct PagesConfig {
     /// The file with the site's logo.
     #[serde(with = "text::optional")]
     pub logo: Option<String>,
+    /// The codes of the languages for visitors. Empty for all.
+    #[serde(with = "text::list")]
+    pub languages: Vec<String>,
 }
 
 /// A colour, such as `#0b6e4f`.

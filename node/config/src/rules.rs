@@ -39,11 +39,8 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("links.schemes", config.links.schemes.is_empty(), &"must not be empty");
     check("http.max_connections", http.max_connections == 0, &"must not be zero");
     check("http.max_header_size", http.max_header_size.bytes() < MIN_HEADER_SIZE, &"must be at least 8KiB");
-    check(
-        "http.shutdown_deadline",
-        http.shutdown_deadline <= http.drain_delay,
-        &format_args!("must be longer than `http.drain_delay` ({})", http.drain_delay),
-    );
+    let longer = format!("must be longer than `http.drain_delay` ({})", http.drain_delay);
+    check("http.shutdown_deadline", http.shutdown_deadline <= http.drain_delay, &longer);
     for (index, source) in ids.fallback.iter().enumerate() {
         let is_used = *source == ids.source || ids.fallback[..index].contains(source);
         check("ids.fallback", is_used, &format_args!("contains `{source}`, which is already used"));

@@ -19,7 +19,7 @@ const DATA_DIR_SETTINGS: &str = "cluster.node_id cluster.data_dir cluster.ordere
 const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_proxies http.redirect_status \
      http.drain_delay http.max_body_size http.request_timeout \
      http.limits.create http.limits.anonymous http.limits.guess http.limits.follow \
-     pages.name pages.color pages.logo resp.listen resp.cert resp.key auth.keys_path ids.warm \
+     pages.name pages.color pages.logo pages.languages resp.listen resp.cert resp.key auth.keys_path ids.warm \
      auth.anonymous_create auth.admin_key ids.source ids.fallback ids.headroom ids.min_block ids.max_block \
      cluster.allocators codes.key database.primary_urls cache.redis_url cache.l1_entries cache.l1_ttl \
      clicks.queue_size clicks.keep_days clicks.keep_quarter_hour_days clicks.country_database clicks.country_header \

@@ -36,10 +36,10 @@ pub(super) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
     events
 }
 
-/// The label in the link form for an API field, such as "Leads to" for `url`.
+/// The label in the link form for an API field, such as "Target" for `url`.
 pub(super) fn label(field: &str) -> &str {
     match field {
-        "url" => "Leads to",
+        "url" => "Target",
         "alias" => "Name",
         "title" => "Title",
         "other_names" => "Other names",

@@ -26,7 +26,7 @@ use stint_api::http::html::zone::Zone;
 use stint_api::http::new_links::create;
 use stint_api::http::state::Api;
 use stint_model::domain::access::Scope;
-use stint_model::domain::permit::ReadLinks;
+use stint_model::domain::permit::{ReadLinks, Whose};
 use stint_model::ports::entropy::random_128;
 
 use super::link_form::{Editor, LinkForm};
@@ -89,13 +89,13 @@ async fn show_form(
     Query(query): Query<FormQuery>,
 ) -> Result<Response, Problem> {
     let Some(name) = query.duplicate else {
-        return Ok(page(StatusCode::OK, &Home::empty(&api, Some(&session), &zone).await));
+        return Ok(Home::empty(&api, Some(&session), &zone).await.show(&api, Some(&session), StatusCode::OK).await);
     };
     let link = find(&api, &name, &session.permit()?).await?;
     let form = LinkForm::duplicate(&link, api.host_of(&link).unwrap_or_default(), &zone);
     let mut home = Home { is_separate: true, ..Home::new(&api, Some(&session), form, &zone) };
     home.editor.has_password = link.options().password_hash.is_some();
-    Ok(page(StatusCode::OK, &home))
+    Ok(home.show(&api, Some(&session), StatusCode::OK).await)
 }
 
 /// Creates a link and shows its short URL, or shows the form again with the error.
@@ -119,6 +119,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(refusal);
     }
     let mut home = Home::new(&api, session.as_ref(), parse_fields(&fields)?, &zone);
+    home.editor.is_unsaved = true;
     home.is_separate = !submission.separate.is_empty();
     home.editor.has_password = !submission.needs_password.is_empty();
     if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {
@@ -126,7 +127,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     }
     let several = several::split(&home.editor.form.url);
     if !home.editor.form.more.is_empty() {
-        return Ok(page(StatusCode::OK, &home));
+        return Ok(home.show(&api, session.as_ref(), StatusCode::OK).await);
     }
     if several.len() > 1 && submission.single.is_empty() {
         return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &Home { several, ..home }));
@@ -140,7 +141,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         Err(problem) => {
             let status = problem.kind().status();
             home.editor.show(problem)?;
-            return Ok(page(status, &home));
+            return Ok(home.show(&api, session.as_ref(), status).await);
         }
     };
     if let Some(session) = session.as_ref().filter(|_| outcome.created) {
@@ -173,6 +174,14 @@ impl Submission {
 }
 
 impl Home {
+    /// Renders the page, with the team's tags as suggestions.
+    async fn show(mut self, api: &Api, session: Option<&Session>, status: StatusCode) -> Response {
+        if let Some(session) = session {
+            self.editor.suggest_tags(api, session, Whose::Own).await;
+        }
+        page(status, &self)
+    }
+
     /// The page with an empty form, on the team's default domain.
     async fn empty(api: &Api, session: Option<&Session>, zone: &Zone) -> Self {
         let domain = match session {

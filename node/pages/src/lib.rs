@@ -55,12 +55,12 @@ pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
         .merge(bin::routes())
         .merge(import::routes())
         .merge(console().with_state(Arc::clone(&api.common)))
-        .merge(report::routes())
         .merge(abuse::routes())
         .merge(domains::routes())
         .merge(team_statistics::routes())
         .merge(sharing::routes())
         .route_layer(middleware::from_fn_with_state(Arc::clone(api), other_hosts::divert))
+        .merge(report::routes())
 }
 
 /// The pages of a node that serves only IDs.

@@ -1,5 +1,5 @@
-//! On a further short domain, `/` shows the domain's own front page. All other pages redirect to the public URL,
-//! where browsers have their session cookies.
+//! On a further short domain, `/` shows the domain's own front page. All other pages but `/ui/report` redirect to the
+//! public URL, where browsers have their session cookies.
 
 use std::sync::Arc;
 
@@ -10,13 +10,14 @@ use axum::response::{IntoResponse, Redirect, Response};
 use percent_encoding::{CONTROLS, utf8_percent_encode};
 use stint_api::http::hosts;
 use stint_api::http::html::message;
+use stint_api::http::html::visitor::Visitor;
 use stint_api::http::state::Api;
 
 /// Middleware that redirects pages on a further short domain to the public URL, except for the front page.
 pub(crate) async fn divert(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
     let Some(domain) = hosts::domain_of(&api, &request) else { return next.run(request).await };
     if request.uri().path() == "/" && request.method().is_safe() {
-        return message::front_page(&api, &domain);
+        return message::front_page(&Visitor::new(&api, Some(Arc::clone(&domain)), request.headers()), &domain);
     }
     // Some clients send non-ASCII characters unencoded, but the `Location` header must be ASCII.
     let page = utf8_percent_encode(request.uri().path_and_query().map_or("/", PathAndQuery::as_str), CONTROLS);

@@ -1,4 +1,4 @@
-//! `/ui/report`: the form with which visitors report an abusive link.
+//! `/ui/report`: the form with which visitors report an abusive link. Each short domain has it, with its own brand.
 
 use std::sync::Arc;
 
@@ -11,14 +11,15 @@ use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Query, parse_optional};
+use stint_api::http::hosts;
 use stint_api::http::html::form::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
-use stint_api::http::html::format::sentence;
-use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::layout::Layout;
+use stint_api::http::html::texts::Sentence;
+use stint_api::http::html::visitor::Visitor;
 use stint_api::http::limits::Sender;
 use stint_api::http::state::Api;
 use stint_api::http::visitor_limits::{admit, count_report};
 use stint_api::http::wire::report_reason::ReportReason;
-use stint_model::domain::short_domain::NameSet;
 
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/report", get(show).post(send))
@@ -43,9 +44,9 @@ struct ReportForm {
     comment: String,
 }
 
-async fn show(State(api): State<Arc<Api>>, Query(form): Query<ReportForm>) -> Response {
-    let layout = Layout::new(&api, None, Section::None);
-    page(StatusCode::OK, &ReportPage { layout, form, problem: None, is_sent: false })
+async fn show(State(api): State<Arc<Api>>, Query(form): Query<ReportForm>, request: Request) -> Response {
+    let visitor = Visitor::new(&api, hosts::domain_of(&api, &request), request.headers());
+    visitor.page(StatusCode::OK, &ReportPage { layout: visitor.layout(), form, problem: None, is_sent: false })
 }
 
 async fn send(
@@ -53,12 +54,14 @@ async fn send(
     sender: Option<Extension<Sender>>,
     request: Request,
 ) -> Result<Response, Problem> {
+    let visitor = Visitor::new(&api, hosts::domain_of(&api, &request), request.headers());
+    let own_names = api.short_domains.names_of_request(hosts::of(&api, &request));
     let (parts, body) = request.into_parts();
     refuse_other_sites(&api, &parts.headers)?;
     admit(&api, sender).await?;
     let form: ReportForm = parse_fields(&read_fields(&api, &parts.headers, body, SMALL_FORM).await?)?;
     let in_url = form.link.parse().ok().and_then(|url| api.targets.own_host.name_in(&url));
-    let (names, path) = in_url.unwrap_or_else(|| (NameSet::FIRST, form.link.trim().to_owned()));
+    let (names, path) = in_url.unwrap_or_else(|| (own_names, form.link.trim().to_owned()));
     let path = path.trim_end_matches('+');
     let comment = Some(form.comment.trim().to_owned()).filter(|comment| !comment.is_empty());
     let reporting = async {
@@ -75,14 +78,17 @@ async fn send(
         outcome => outcome.err(),
     };
     let status = problem.as_ref().map_or(StatusCode::OK, |problem| problem.kind().status());
-    let layout = Layout::new(&api, None, Section::None);
-    Ok(page(status, &ReportPage { layout, form, is_sent: problem.is_none(), problem }))
+    Ok(visitor.page(status, &ReportPage { layout: visitor.layout(), form, is_sent: problem.is_none(), problem }))
 }
 
 impl ReportPage {
     /// The error message for this input, if it is invalid.
-    fn error_in(&self, field: &str) -> Option<String> {
+    fn error_in(&self, field: &str) -> Option<&Sentence> {
         let problem = self.problem.as_ref().filter(|problem| problem.invalid_field().unwrap_or("link") == field)?;
-        Some(sentence(problem.detail()))
+        Some(match problem.kind() {
+            ProblemKind::LinkDeleted => &self.layout.texts.deleted_title,
+            _ if field == "link" => &self.layout.texts.missing_title,
+            _ => &self.layout.texts.report_comment_wrong,
+        })
     }
 }

@@ -172,9 +172,7 @@ impl Bulk {
         let Some(key) = self.idempotency_key.as_ref().filter(|_| self.creator.is_limited()) else {
             return HashSet::new();
         };
-        let keys = numbers.iter().map(|number| row_key(key, *number)).collect();
-        let used = self.links.create.find_used(self.creator.author.owner(), keys).await;
-        numbers.into_iter().filter(|number| used.contains(&row_key(key, *number))).collect()
+        repeated_rows(&self.links, &self.creator, key, numbers).await
     }
 
     async fn outcome<D: Draft>(&self, admitted: Option<Row<D>>) -> Outcome<D::Error> {
@@ -249,6 +247,16 @@ impl Bulk {
         self.check_available()?;
         Ok((turn, self.creator.writer::<D::Error>(&self.callers).await?))
     }
+}
+
+/// Which of these rows an earlier request with the idempotency key `key` has created.
+pub async fn repeated_rows(links: &ManageLinks, creator: &Creator, key: &str, numbers: Vec<usize>) -> HashSet<usize> {
+    let mut used = HashSet::new();
+    for numbers in numbers.chunks(ADMITTED_TOGETHER) {
+        let keys = numbers.iter().map(|number| row_key(key, *number)).collect();
+        used.extend(links.create.find_used(creator.author.owner(), keys).await);
+    }
+    numbers.into_iter().filter(|number| used.contains(&row_key(key, *number))).collect()
 }
 
 /// The idempotency key of one row.

@@ -43,7 +43,7 @@ use stint_telemetry::metrics::{HttpMetrics, KeyMetrics, LinkMetrics, Registry, S
 use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
-use super::brand::brand;
+use super::brand::{brand, languages};
 use super::frontend::Ports;
 use super::known_servers::NodeComponents;
 use super::own_worker::OwnWorker;
@@ -201,6 +201,7 @@ pub(super) fn http_settings(config: &Config, role: Role, ports: &Ports) -> anyho
         advertises_ids: role == Role::Dev && is_local,
         resp: ports.resp(),
         brand: brand(&config.pages)?,
+        languages: languages(&config.pages)?,
         redirect_status: StatusCode::from_u16(config.http.redirect_status.get()).expect("it was checked: 301 to 308"),
         confirm_limited: config.http.confirm_limited,
         cors_origins: config.http.cors_origins.clone(),

@@ -1,10 +1,11 @@
-//! The name, colour and logo of the pages, from the configuration.
+//! The name, colour, logo and languages of the pages, from the configuration.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use stint_api::http::brand::Brand;
+use stint_api::http::html::language::Languages;
 use stint_config::{Color, PagesConfig};
 
 /// Reads the logo, if there is one.
@@ -13,6 +14,10 @@ pub(super) fn brand(pages: &PagesConfig) -> anyhow::Result<Arc<Brand>> {
     let logo =
         pages.logo.as_ref().map(|file| read_logo(Path::new(file)).context("the logo (pages.logo)")).transpose()?;
     Ok(Arc::new(Brand::new(name, pages.color.as_ref().map(Color::as_str), logo)))
+}
+
+pub(super) fn languages(pages: &PagesConfig) -> anyhow::Result<Arc<Languages>> {
+    Languages::new(&pages.languages).map(Arc::new).context("the languages (pages.languages)")
 }
 
 fn read_logo(file: &Path) -> anyhow::Result<(&'static str, Vec<u8>)> {

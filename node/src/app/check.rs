@@ -5,7 +5,7 @@ use stint_model::domain::warning::Warning;
 use stint_storage::postgres::servers::Servers;
 
 use super::api::configured_keys;
-use super::brand::brand;
+use super::brand::{brand, languages};
 use super::coordination::certificates;
 use super::frontend::resp_tls;
 use super::link_settings::LinkSettings;
@@ -19,6 +19,7 @@ pub fn check_start(config: &Config, role: Role) -> anyhow::Result<Vec<Warning>> 
     let mut warnings = Vec::new();
     if role != Role::Allocator || config.cluster.serve_ids {
         brand(&config.pages)?;
+        languages(&config.pages)?;
         let settings = LinkSettings::read(config, config.http.listen.get())?;
         warnings.extend(settings.countries.and_then(|countries| countries.warning()));
         configured_keys(config)?;

@@ -1,5 +1,6 @@
 //! The pages in a real browser, as people use them.
 
+mod back;
 mod console;
 mod cors;
 mod forms;
@@ -13,6 +14,7 @@ mod reports;
 mod selecting;
 mod short_domains;
 mod updates;
+mod visitors;
 
 use serde_json::json;
 
@@ -75,7 +77,7 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
     for has_scripts in [true, false] {
         browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": !has_scripts })).await;
         browser.open("/").await;
-        browser.fill("Your long link", &format!("{}/livez?scripts={has_scripts}", program.admin)).await;
+        browser.fill("Target", &format!("{}/livez?scripts={has_scripts}", program.admin)).await;
         browser.press("Shorten").await;
         let url = read_qr_code(&browser).await;
         let short = url.strip_prefix("http://").unwrap();
@@ -83,7 +85,7 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
         if has_scripts {
             browser.press("Copy").await;
             eventually("the short link can be pasted", || async {
-                browser.fill("Your long link", PASTE).await;
+                browser.fill("Target", PASTE).await;
                 browser.run("return document.querySelector('#url').value", &[]).await == url
             })
             .await;
@@ -128,13 +130,13 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     let browser = Chromium::start(&node.node.public_url).await;
     browser.open("/login").await;
     browser.sign_in(&node.key).await;
-    browser.fill("Your long link", "example.com/my page").await;
+    browser.fill("Target", "example.com/my page").await;
     browser.press("Shorten").await;
     let url = read_qr_code(&browser).await;
     browser.open(&url.replace(&node.node.public_url, "/ui/links")).await;
     browser.sees("https://example.com/my%20page").await;
     browser.press("Settings").await;
-    browser.fill("Leads to", &format!("http://{}", node.node.admin_address)).await;
+    browser.fill("Target", &format!("http://{}", node.node.admin_address)).await;
     browser.fill("Name", "2026/é").await;
     browser.fill("Password", "sesame").await;
     browser.click("//input[@name='forward_path']").await;
@@ -180,7 +182,7 @@ async fn an_owner_deletes_a_link_for_good_and_creates_it_again_with_the_same_nam
     browser.sees("The bin is empty").await;
 
     browser.open("/").await;
-    browser.fill("Your long link", "https://example.com/new").await;
+    browser.fill("Target", "https://example.com/new").await;
     browser.press("More options").await;
     browser.fill("Name", "spring-sale").await;
     browser.press("Create link").await;
@@ -223,7 +225,7 @@ async fn a_person_imports_a_file_and_a_pasted_list_with_and_without_javascript()
 
         browser.open("/").await;
         let list = format!("https://a.example/{has_scripts}\nhttps://b.example/{has_scripts}\n");
-        browser.fill("Your long link", "").await;
+        browser.fill("Target", "").await;
         browser.run("document.querySelector('#url').focus()", &[]).await;
         browser
             .devtools("Input.insertText", &json!({ "text": list.replace('\n', if has_scripts { " " } else { "" }) }))
@@ -275,7 +277,7 @@ async fn fill_pages(client: &Client) -> String {
 /// Goes through the steps of an import.
 async fn inspect_import(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&str)) {
     browser.open("/").await;
-    browser.fill("Your long link", &format!("https://a.example/{long} https://b.example/")).await;
+    browser.fill("Target", &format!("https://a.example/{long} https://b.example/")).await;
     browser.press("Shorten").await;
     browser.sees("That looks like 2 links").await;
     inspect("several links on the front page").await;
@@ -410,7 +412,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     browser.open("/login").await;
     inspect("the form to sign in").await;
     browser.sign_in(&program.key).await;
-    browser.fill("Your long link", "https://example.com/a/long/address/with/many/words").await;
+    browser.fill("Target", "https://example.com/a/long/address/with/many/words").await;
     browser.press("Shorten").await;
     browser.sees("Your short link is ready").await;
     browser.tick("Filters").await;

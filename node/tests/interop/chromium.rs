@@ -52,6 +52,11 @@ impl Chromium {
         self.command("/url", &json!({ "url": format!("{}{path}", self.site) })).await;
     }
 
+    /// Presses the Back button.
+    pub(crate) async fn back(&self) {
+        self.command("/back", &json!({})).await;
+    }
+
     /// Clicks on the link or button with this text, unless it is in a closed menu.
     pub(crate) async fn press(&self, text: &str) {
         let shown = "self::summary or (self::a or self::button) and not(ancestor::details[not(@open)])";

@@ -48,7 +48,7 @@ async fn the_page_of_an_expired_link_says_until_when_it_worked() {
         json!({ "url": "https://example.com/", "alias": "over", "expires_at": "2020-03-04T12:00:00Z", "restore": {} });
     node.client().create(&link).await;
     let page = node.visitor().get_with("/over", &[("accept", "text/html")]).await;
-    assert!(page.status == 410 && page.text().contains("The link worked until 4 Mar"), "{}", page.text());
+    assert!(page.status == 410 && page.text().contains(">4 March 2020, 12:00 UTC</time>"), "{}", page.text());
 }
 
 #[tokio::test]

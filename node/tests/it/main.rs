@@ -40,6 +40,7 @@ mod import_from;
 mod import_page;
 mod import_products;
 mod import_updates;
+mod languages;
 mod limits;
 mod link_campaigns;
 mod link_commands;

@@ -235,3 +235,19 @@ async fn the_site_has_the_configured_name_colour_and_logo() {
     assert!(texts.contains(&"image/svg+xml: <svg/>".to_owned()), "{page:?}");
     assert!(texts.contains(&"text/css; charset=utf-8: :root { --brand: #0b6e4f; }\n".to_owned()), "{page:?}");
 }
+
+/// See `tests/interop/browser/back.rs` for what happens otherwise.
+#[test]
+fn browsers_restore_no_form_except_for_password_managers_and_a_pasted_import() {
+    let mut restored = Vec::new();
+    for file in ["api/templates", "pages/templates"].into_iter().flat_map(|dir| std::fs::read_dir(dir).unwrap()) {
+        let template = std::fs::read_to_string(file.unwrap().path()).unwrap();
+        let forms = template.split("<form").skip(1).filter_map(|rest| rest.split('>').next());
+        let actions = forms
+            .filter(|form| !form.contains("autocomplete=\"off\""))
+            .map(|form| form.split("{{ layout.base }}").last().unwrap().split('"').next().unwrap().to_owned());
+        restored.extend(actions);
+    }
+    restored.sort_unstable();
+    assert_eq!(restored, ["/login", "/login", "/ui/account/password", "/ui/import", "/ui/invitation"]);
+}

@@ -8,12 +8,18 @@ use stint_model::domain::color::DarkColor;
 use stint_model::domain::short_domain::{Logo, ShortDomain};
 
 const CSS: &str = "text/css; charset=utf-8";
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+const SVG: &str = "image/svg+xml";
 
 /// The files in `node/api/static`: their names, media types and contents.
-const FILES: [(&str, &str, &str); 3] = [
-    ("icon.svg", "image/svg+xml", include_str!("../../static/icon.svg")),
+const FILES: [(&str, &str, &str); 7] = [
+    ("icon.svg", SVG, include_str!("../../static/icon.svg")),
+    ("link-form.js", SCRIPT, include_str!("../../static/link-form.js")),
+    ("neutral.css", CSS, include_str!("../../static/neutral.css")),
+    ("neutral.svg", SVG, include_str!("../../static/neutral.svg")),
     ("stint.css", CSS, include_str!("../../static/stint.css")),
-    ("stint.js", "text/javascript; charset=utf-8", include_str!("../../static/stint.js")),
+    ("stint.js", SCRIPT, include_str!("../../static/stint.js")),
+    ("times.js", SCRIPT, include_str!("../../static/times.js")),
 ];
 
 /// The name and look of the pages.
@@ -24,6 +30,8 @@ pub struct Brand {
     pub version: String,
     /// The site's colour, if it has one that suits QR codes.
     pub color: Option<DarkColor>,
+    /// Whether the pages have neither Stint's colour and mark, nor those of the first domain.
+    pub(super) is_neutral: bool,
     files: Vec<StaticFile>,
 }
 
@@ -45,10 +53,16 @@ impl Brand {
         let files = built_in.chain(style).chain(logo);
         let files: Vec<_> = files.map(|(name, media_type, content)| StaticFile { name, media_type, content }).collect();
         let hash = files.iter().fold(Sha256::new(), |hash, file| hash.chain_update(&file.content));
-        Self { name, version: hex::encode(&hash.finalize()[..8]), color: color.and_then(|it| it.parse().ok()), files }
+        Self {
+            name,
+            version: hex::encode(&hash.finalize()[..8]),
+            color: color.and_then(|it| it.parse().ok()),
+            is_neutral: false,
+            files,
+        }
     }
 
-    /// The brand of a further short domain: the domain's own name and logo, without the main site's colour.
+    /// The brand of a further short domain: the domain's own name and logo, in black and white.
     pub(super) fn on(&self, domain: &ShortDomain) -> Self {
         let logo = domain.logo.as_ref();
         let version = format!("{}-{:x}", self.version, logo.map_or(0, Logo::fingerprint));
@@ -61,6 +75,7 @@ impl Brand {
             name: domain.name(),
             version,
             color: None,
+            is_neutral: true,
             files: self.files.iter().take(FILES.len()).cloned().chain(logo).collect(),
         }
     }

@@ -30,7 +30,7 @@ pub fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain
 }
 
 /// The host that the visitor asked for. Calls [`requested`] with the peer address from the request's extensions.
-pub(super) fn of<'a, B>(api: &IdApi, request: &'a Request<B>) -> &'a [u8] {
+pub fn of<'a, B>(api: &IdApi, request: &'a Request<B>) -> &'a [u8] {
     let peer = request.extensions().get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
     requested(api, request.uri(), request.headers(), peer)
 }

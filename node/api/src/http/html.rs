@@ -4,8 +4,11 @@
 pub mod form;
 pub mod format;
 pub mod held_form;
+pub mod language;
 pub mod layout;
 pub mod message;
 pub mod note;
 pub mod session;
+pub mod texts;
+pub mod visitor;
 pub mod zone;

@@ -24,6 +24,7 @@ use super::error::{PROBLEM_JSON, Problem, ProblemKind, ShownProblem, Wording};
 use super::hosts;
 use super::html::message;
 use super::html::session::KnownSession;
+use super::html::visitor::Visitor;
 use super::limits::Sender;
 use super::routes::compat::yourls;
 use super::routes::docs;
@@ -51,6 +52,8 @@ pub(super) const IDS: &str = "/api/v1/ids";
 pub(super) const NEXT_ID: &str = "/api/v1/namespaces/{name}/next";
 /// The front page, whose form creates a link too.
 const HOME: &str = "/";
+/// The form with which visitors report a link.
+const REPORT: &str = "/ui/report";
 /// The form with all options of a new link.
 const NEW: &str = "/ui/new";
 /// The route for a bulk action on all links that match a filter.
@@ -159,8 +162,8 @@ pub(super) fn handle_route<'a, F: Future<Output = Response>>(
 /// The middleware's state for one request: the data that is still needed after the handler has consumed the request.
 pub(super) struct Layers<'a> {
     exchange: Exchange<'a>,
-    /// The request's URI, if errors should be rendered as HTML.
-    page: Option<Uri>,
+    /// The request's URI and `Accept-Language`, if errors should be rendered as HTML.
+    page: Option<(Uri, Option<HeaderValue>)>,
     /// The request's URI, if it follows a link, and an error may redirect to `unknown_url` or `expired_url`.
     visit: Option<Uri>,
     /// The further short domain that the request was sent to. Only set along with `page` or `visit`.
@@ -178,7 +181,7 @@ impl<'a> Layers<'a> {
         let is_visit = route == FOLLOW && !wants_json(request.headers());
         Self {
             exchange: Exchange::begin(api, route, request, api.clock.monotonic()),
-            page: is_page.then(|| request.uri().clone()),
+            page: is_page.then(|| (request.uri().clone(), request.headers().get(header::ACCEPT_LANGUAGE).cloned())),
             visit: is_visit.then(|| request.uri().clone()),
             domain: if is_page || is_visit { hosts::domain_of(api, request) } else { None },
             may_refuse: may_refuse_answer(route, request.method()),
@@ -240,8 +243,10 @@ impl<'a> Layers<'a> {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         // No HTML for the APIs of YOURLS and Shlink: an error page can show the request's URL, which may have a token.
-        let page =
-            self.page.as_ref().filter(|uri| wording.is_none() && !route.starts_with(SHLINK) && !yourls::is_call(uri));
+        let page = self
+            .page
+            .as_ref()
+            .filter(|(uri, _)| wording.is_none() && !route.starts_with(SHLINK) && !yourls::is_call(uri));
         if let Some(url) =
             self.visit.as_ref().and_then(|uri| elsewhere(api, self.domain.as_deref(), problem.kind(), uri))
         {
@@ -249,8 +254,20 @@ impl<'a> Layers<'a> {
         } else if let Some(written) = wording.and_then(|Wording(write)| write(problem)) {
             *response.status_mut() = written.status();
             replace_body(response, written);
+        } else if let Some((address, languages)) = page {
+            replace_body(response, self.error_page(problem, address, languages.as_ref()));
         } else {
-            write_body(response, problem, api, self.domain.as_deref(), self.exchange.id(), page, self.session.as_ref());
+            let body = problem.body(api.settings.base_path(), self.exchange.id());
+            replace_body(response, ([(header::CONTENT_TYPE, PROBLEM_JSON)], Json(body)).into_response());
+        }
+    }
+
+    fn error_page(&self, problem: &Problem, address: &Uri, languages: Option<&HeaderValue>) -> Response {
+        let visitor = Visitor::accepting(self.exchange.api, self.domain.clone(), languages);
+        if matches!(self.exchange.route, FOLLOW | REPORT | yourls::PATH) || self.domain.is_some() {
+            message::for_visitor(&visitor, problem, self.exchange.id(), address)
+        } else {
+            message::for_user(&visitor, problem, self.exchange.id(), self.session.as_ref().and_then(KnownSession::get))
         }
     }
 }
@@ -338,24 +355,6 @@ fn given_id(headers: &HeaderMap) -> Option<HeaderValue> {
     let fit = (1..=MAX_REQUEST_ID).contains(&id.len())
         && id.as_bytes().iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte));
     fit.then(|| id.clone())
-}
-
-fn write_body(
-    response: &mut Response,
-    problem: &Problem,
-    api: &IdApi,
-    domain: Option<&ShortDomain>,
-    id: &str,
-    address: Option<&Uri>,
-    session: Option<&KnownSession>,
-) {
-    let written = if let Some(address) = address {
-        message::problem(api, domain, problem, id, address, session)
-    } else {
-        let body = problem.body(api.settings.base_path(), id);
-        ([(header::CONTENT_TYPE, PROBLEM_JSON)], Json(body)).into_response()
-    };
-    replace_body(response, written);
 }
 
 fn replace_body(response: &mut Response, written: Response) {

@@ -48,6 +48,7 @@ use tokio_util::sync::CancellationToken;
 use super::brand::Brand;
 use super::capacity::Capacity;
 use super::cursor::Cursors;
+use super::html::language::Languages;
 use super::limits::LimitedClients;
 use super::manual::Manual;
 use super::sessions::Sessions;
@@ -166,6 +167,8 @@ pub struct HttpSettings {
     pub resp: Option<RespPort>,
     /// The name and look of the pages.
     pub brand: Arc<Brand>,
+    /// The languages of the pages for visitors.
+    pub languages: Arc<Languages>,
     /// The status of a redirect: 301, 302, 307 or 308.
     pub redirect_status: StatusCode,
     /// Whether visitors must confirm before they follow a link with a visit limit.

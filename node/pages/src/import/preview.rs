@@ -233,7 +233,7 @@ pub(super) fn heading(words: &str) -> String {
 
 const fn label(field: Field) -> &'static str {
     match field {
-        Field::Url => "Long link",
+        Field::Url => "Target",
         Field::Alias => "Name",
         Field::ShortUrl => "Name, from a short link",
         Field::FormerCodes => "Further names",
@@ -262,8 +262,8 @@ const fn label(field: Field) -> &'static str {
         Field::SocialTitle => "Preview title",
         Field::SocialDescription => "Preview description",
         Field::SocialImage => "Preview image",
-        Field::IosUrl => "Long link for iPhones",
-        Field::AndroidUrl => "Long link for Android",
+        Field::IosUrl => "Target for iPhones",
+        Field::AndroidUrl => "Target for Android",
         Field::Utm => "Campaign (UTM)",
         Field::HasOptions => "Whether it has options",
         Field::Ignore => "Not imported",

@@ -136,9 +136,9 @@ pub(super) fn advice(remedy: &Remedy) -> String {
         Remedy::Column(name, _) | Remedy::Key(name) | Remedy::Drop(name) => {
             format!("Choose below what the column “{}” becomes.", shown(name))
         }
-        Remedy::Target(None) | Remedy::Numbers(_) => "Enter the column with the long links below.".to_owned(),
+        Remedy::Target(None) | Remedy::Numbers(_) => "Enter the column with the targets below.".to_owned(),
         Remedy::Target(Some(name)) => {
-            format!("Enter the column with the long links below. It may be “{}”.", shown(name))
+            format!("Enter the column with the targets below. It may be “{}”.", shown(name))
         }
         Remedy::Domain(host) => {
             format!("Ask an operator to add {} under “Domains”, and update the preview.", shown(host))
@@ -161,10 +161,10 @@ const fn as_settings(hint: Hint) -> &'static str {
     match hint {
         Hint::DetectFormat => "; leave out the format",
         Hint::CellsOrOneUrl => {
-            "; use the format “A table” if they are cells, or the format “A list of long links” if they are one URL"
+            "; use the format “A table” if they are cells, or the format “A list of targets” if they are one URL"
         }
         Hint::NumberColumns => {
-            ", enter the number of the column with the long links, or use the format “A list of long links” if each \
+            ", enter the number of the column with the targets, or use the format “A list of targets” if each \
              line is one URL"
         }
         Hint::ChooseSite => ", or fill in the setting “Site”",
@@ -212,6 +212,6 @@ mod tests {
     #[test]
     fn no_column_is_suggested_if_none_has_links() {
         let Err(ReadError::Unclear(stop)) = refusals("a,b\n1,2") else { panic!("there is no target") };
-        assert_eq!(advice(&stop.refusal.remedy.unwrap()), "Enter the column with the long links below.");
+        assert_eq!(advice(&stop.refusal.remedy.unwrap()), "Enter the column with the targets below.");
     }
 }

@@ -12,9 +12,10 @@ use stint_api::http::html::format::{number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
 use stint_api::http::new_links::drafts::create_rows;
 use stint_api::http::state::{Api, RequestId};
-use stint_import::{Answer, EffectKind, Made, Outcome, Row, Summary};
+use stint_import::{Answer, EffectKind, Made, Outcome, Record, Row, Summary};
 use stint_model::domain::spreadsheet::{safe, safe_url};
 use stint_model::ports::entropy::random_128;
+use stint_service::bulk::repeated_rows;
 use stint_service::creator::Creator;
 
 use super::differences::Differences;
@@ -53,7 +54,7 @@ pub(super) async fn import(
     reading: &Reading,
 ) -> ResultsPage {
     let (requests, key, mut results) = (reading.requests(), upload.idempotency_key(), reading.outcomes.clone());
-    let made = create_rows(api, creator.clone(), key.clone(), request_id, &requests).await;
+    let made = create_once(api, creator.clone(), key.clone(), request_id, &requests).await;
     let mut refused_as_repeats = Vec::new();
     for ((at, link), result) in requests.into_iter().zip(made) {
         if link.get("alias").is_some() && result.is_key_reused() {
@@ -94,6 +95,23 @@ pub(super) async fn import(
     let (unit, notes) = (heading(reading.layout.unit), notes(&summary, &reading.layout));
     let table = STANDARD.encode(table(reading.layout.unit, &outcomes));
     ResultsPage { layout, upload, summary, differences, unit, notes, links, refusals, postponed, table }
+}
+
+/// Like [`create_rows`], but if an earlier import has created all new links, they count as links that existed. An
+/// import that continues an earlier one counts the links of both.
+async fn create_once(
+    api: &Arc<Api>,
+    creator: Creator,
+    key: String,
+    request_id: &RequestId,
+    requests: &[(usize, &Record)],
+) -> Vec<Answer> {
+    let repeated = repeated_rows(&api.links, &creator, &key, requests.iter().map(|(at, _)| *at).collect()).await;
+    let mut answers = create_rows(api, creator, key, request_id, requests).await;
+    if requests.iter().zip(&answers).all(|((at, _), answer)| answer.status != 201 || repeated.contains(at)) {
+        answers.iter_mut().filter(|answer| answer.status == 201).for_each(|answer| answer.status = 200);
+    }
+    answers
 }
 
 /// Refines the predicted outcomes with a dry run against the existing links and the server's settings.

@@ -21,6 +21,7 @@ use stint_api::http::state::Api;
 use stint_api::http::wire::links::UpdateLinkRequest;
 use stint_api::problem::links::refused;
 use stint_model::domain::link::Link;
+use stint_model::domain::permit::Whose;
 use stint_model::ports::link_store::Expected;
 use stint_service::links::{ChangeRequest, LinkError, LinkHistory};
 use url::form_urlencoded::Serializer;
@@ -183,11 +184,14 @@ impl Visit<'_> {
         let team = teams.remove(&link.owner);
         let other_teams = bin::receiving_teams(teams);
         let head = Head { is_for_settings: true, ..Head::load(api, session, link, look).await? };
-        let editor = Editor::new(api, typed.unwrap_or_else(|| self.form(link)), zone);
+        let is_unsaved = typed.is_some();
+        let mut editor = Editor::new(api, typed.unwrap_or_else(|| self.form(link)), zone);
+        let is_own = link.owner == session.identity.caller.owner;
+        editor.suggest_tags(api, session, if is_own { Whose::Own } else { Whose::Owner(link.owner) }).await;
         Ok(SettingsPage {
-            may_choose_color: layout.manages_team && link.owner == session.identity.caller.owner,
+            may_choose_color: layout.manages_team && is_own,
             layout,
-            editor: Editor { is_new: false, has_password: head.has_password, ..editor },
+            editor: Editor { is_new: false, is_unsaved, has_password: head.has_password, ..editor },
             head,
             conflict: None,
             version: link.version,

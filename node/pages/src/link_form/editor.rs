@@ -2,21 +2,28 @@
 
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::sentence;
+use stint_api::http::html::session::Session;
 use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_api::http::wire::links::CreateLinkRequest;
+use stint_model::domain::permit::Whose;
 
 use super::rules::Row;
 use super::{LinkForm, given, wrong};
 use crate::domain_choice::Choice;
 
 /// A page that includes `link_form.html` has a field `editor` of this type.
+#[expect(clippy::struct_excessive_bools, reason = "each changes another part")]
 pub(crate) struct Editor {
     pub(crate) form: LinkForm,
     pub(crate) rows: Vec<Row>,
     pub(crate) zone: Zone,
     /// The hosts among which the visitor can choose.
     pub(crate) domains: Vec<Choice>,
+    /// The tags that the form suggests.
+    pub(crate) known_tags: Vec<String>,
+    /// Whether the form has values that were sent, but not saved.
+    pub(crate) is_unsaved: bool,
     /// Whether the form creates a link, instead of editing an existing link.
     pub(crate) is_new: bool,
     /// Whether the edited link, or the original of a duplicate, has a password.
@@ -38,11 +45,20 @@ impl Editor {
             rows,
             zone,
             domains: Vec::new(),
+            known_tags: Vec::new(),
+            is_unsaved: false,
             is_new: true,
             has_password: false,
             knows_countries,
             default_status: api.settings.redirect_status.as_u16(),
             error: None,
+        }
+    }
+
+    /// Suggests a team's tags, if the user may read them. The form also works if that fails.
+    pub(crate) async fn suggest_tags(&mut self, api: &Api, session: &Session, whose: Whose) {
+        if let Ok(reader) = session.permit() {
+            self.known_tags = api.lists.tags(&reader, whose).await.unwrap_or_default();
         }
     }
 
@@ -90,17 +106,19 @@ impl Editor {
         self.form.creation(&self.zone)
     }
 
-    /// For a duplicate: names the options that still show the original's content after its target is replaced.
-    pub(crate) fn copied_options(&self) -> Option<&'static str> {
-        if self.form.original_url.is_empty() {
-            return None;
-        }
-        match (self.shows_social(), !self.form.filled_rows().is_empty()) {
-            (true, true) => Some("the preview in chats and the other targets"),
-            (true, false) => Some("the preview in chats"),
-            (false, true) => Some("the other targets"),
-            (false, false) => None,
-        }
+    /// For a duplicate: names the copied options that keep visitors from its new target.
+    pub(crate) fn copied_options(&self) -> Option<String> {
+        let form = &self.form;
+        let options = [
+            ("the start", !form.valid_from.is_empty()),
+            ("the expiry", !form.expires_at.is_empty()),
+            ("the visit limit", !form.max_visits.is_empty()),
+            ("the preview in chats", self.shows_social()),
+            ("the other targets", !form.filled_rows().is_empty()),
+        ];
+        let names: Vec<_> = options.into_iter().filter_map(|(name, is_filled)| is_filled.then_some(name)).collect();
+        let (last, others) = names.split_last().filter(|_| !form.original_url.is_empty())?;
+        Some(if others.is_empty() { (*last).to_owned() } else { format!("{} and {last}", others.join(", ")) })
     }
 
     /// Names the options that are filled in, such as `tags, password`. The domain doesn't count.

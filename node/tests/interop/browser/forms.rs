@@ -16,18 +16,21 @@ async fn a_duplicate_keeps_a_pasted_campaign_names_what_it_copies_and_needs_a_pa
     let node = TestNode::start().await;
     let rules = json!([{ "url": "https://example.com/de?utm_campaign=spring&utm_source=mail", "languages": ["de"] }]);
     let original = json!({ "url": "https://example.com/spring?utm_campaign=spring&utm_source=mail", "alias": "spring",
+        "max_visits": 5, "expires_at": "2999-01-01T00:00:00Z",
         "password": "sesame", "social": { "title": "Spring" }, "rules": rules });
     node.client().create(&original).await;
     let browser = signed_in(&node, "/ui/links/spring/settings").await;
     browser.press("Duplicate").await;
-    browser.sees("The duplicate also gets the preview in chats and the other targets").await;
+    browser
+        .sees("The duplicate also gets the expiry, the visit limit, the preview in chats and the other targets")
+        .await;
     let url = "https://example.com/summer?utm_campaign=summer";
-    for (label, text) in [("Your long link", url), ("Name", "summer"), ("Password", " ")] {
+    for (label, text) in [("Target", url), ("Name", "summer"), ("Password", " ")] {
         browser.fill(label, text).await;
     }
     browser.press("Shorten").await;
     browser.sees("enter one for its duplicate").await;
-    browser.sees("With the preview in chats and the other targets").await;
+    browser.sees("With the expiry, the visit limit, the preview in chats and the other targets").await;
     browser.fill("Password", "barley").await;
     browser.press("Create link").await;
     browser.sees("Your short link is ready").await;
@@ -43,7 +46,7 @@ async fn a_duplicate_keeps_a_pasted_campaign_names_what_it_copies_and_needs_a_pa
 async fn a_pasted_list_is_imported_without_the_forms_options_only_on_request() {
     let node = TestNode::start().await;
     let browser = signed_in(&node, "/ui/new").await;
-    browser.fill("Your long link", "https://a.example/ https://b.example/").await;
+    browser.fill("Target", "https://a.example/ https://b.example/").await;
     browser.fill("Tags", "sale").await;
     browser.fill("Password", "sesame").await;
     browser.run("document.getElementById('expires_at').value = '2040-01-01'", &[]).await;
@@ -88,4 +91,30 @@ async fn enter_on_a_tick_box_asks_for_a_tag_and_keeps_the_selection() {
     browser.sees("Done").await;
     assert_eq!(node.client().get("/api/v1/links/sale").await.json()["tags"], json!(["picked"]));
     assert_eq!(browser.end(&[]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn on_a_laptop_the_form_suggests_tags_shows_its_button_and_guards_unsaved_edits() {
+    let node = TestNode::start().await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "sale", "tags": ["ads", "print"] })).await;
+    let browser = signed_in(&node, "/ui/links/sale/settings").await;
+    let screen = json!({ "width": 1366, "height": 650, "deviceScaleFactor": 1, "mobile": false });
+    browser.devtools("Emulation.setDeviceMetricsOverride", &screen).await;
+    assert_eq!(browser.run(IS_IN_VIEW, &[json!("title"), browser.find("//button[.='Save']").await]).await, true);
+    let asks =
+        async || browser.run("return !dispatchEvent(new Event('beforeunload', { cancelable: true }))", &[]).await;
+    assert_eq!(asks().await, false);
+    browser.fill("Tags", "ads, p").await;
+    let suggested = "return [...document.querySelector('#tags').list.options].map((option) => option.value)";
+    assert_eq!(browser.run(suggested, &[]).await, json!(["ads, print"]));
+    assert_eq!(asks().await, true);
+    for (target, shown, is_unsaved) in
+        [("javascript:1", "//*[@aria-invalid]", true), ("a.example", "//*[@id='history']", false)]
+    {
+        browser.fill("Target", target).await;
+        browser.press("Save").await;
+        browser.find(shown).await;
+        assert_eq!(asks().await, is_unsaved);
+    }
+    assert_eq!(browser.end(&["/settings"]).await, [""; 0]);
 }

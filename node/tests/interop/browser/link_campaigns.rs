@@ -33,7 +33,7 @@ async fn the_form_gives_every_target_the_campaign_and_a_pasted_one_replaces_it()
     browser.open("/login?next=/ui/new").await;
     browser.sign_in(&node.key).await;
     let texts = [("Name", "sale"), ("Campaign name", "autumn"), ("Source", "mail")];
-    for (label, text) in [("Your long link", "<https://example.com/a>")].into_iter().chain(texts) {
+    for (label, text) in [("Target", "<https://example.com/a>")].into_iter().chain(texts) {
         browser.fill(label, text).await;
     }
     let rows = json!({ "target-1": "https://example.com/ios#top", "target-2": "market://details?id=a",
@@ -50,7 +50,7 @@ async fn the_form_gives_every_target_the_campaign_and_a_pasted_one_replaces_it()
     assert_eq!(arrivals(&node.visitor()).await, autumn);
 
     browser.press("Edit").await;
-    browser.fill("Leads to", "https://example.com/b?utm_campaign=winter&x=1").await;
+    browser.fill("Target", "https://example.com/b?utm_campaign=winter&x=1").await;
     browser.press("Save").await;
     browser.sees("Saved").await;
     let winter = [

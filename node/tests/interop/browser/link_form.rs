@@ -17,7 +17,7 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
     for (has_scripts, name) in [(true, "first"), (false, "second")] {
         browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": !has_scripts })).await;
         browser.press("Links").await;
-        browser.fill("Your long link", "https://example.com/sale?a=%2f").await;
+        browser.fill("Target", "https://example.com/sale?a=%2f").await;
         browser.press_by_keyboard("More options").await;
         let texts =
             [("Name", name), ("Title", "Sale"), ("Tags", "a, b"), ("Campaign name", "Früh 26"), ("Visit limit", "7")];
@@ -85,7 +85,7 @@ async fn a_form_outlasts_its_session_without_javascript_and_asks_for_the_passwor
     browser.sign_in(&node.key).await;
     let notes = "First \"line\"\n<second>";
     for (label, text) in
-        [("Your long link", "https://example.com/"), ("Name", "sale"), ("Notes", notes), ("Password", "sesame")]
+        [("Target", "https://example.com/"), ("Name", "sale"), ("Notes", notes), ("Password", "sesame")]
     {
         browser.fill(label, text).await;
     }

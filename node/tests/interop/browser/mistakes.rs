@@ -91,21 +91,21 @@ async fn a_colleagues_link_is_not_offered_as_new_and_no_other_form_drops_a_typed
     let browser = signed_in(&node).await;
     let printed = node.client().create(&link(None, None, "menu")).await;
     browser.open("/ui/new").await;
-    browser.fill("Your long link", "https://example.com/menu").await;
+    browser.fill("Target", "https://example.com/menu").await;
     for (button, text) in [
         ("Shorten", "Your team has this link already"),
         ("Make a separate link", "Your short link is ready"),
-        ("Edit", "Leads to"),
+        ("Edit", "Target"),
     ] {
         browser.press(button).await;
         browser.sees(text).await;
     }
-    browser.fill("Leads to", "https://example.com/typed").await;
+    browser.fill("Target", "https://example.com/typed").await;
     browser.run("window.confirm = (text) => { document.querySelector('main').append(text); return false }", &[]).await;
     browser.press("Make this the team’s colour").await;
     browser.sees("aren’t saved yet").await;
     browser.press("Save").await;
-    browser.sees("Leads to https://example.com/typed").await;
+    browser.sees("Target: https://example.com/typed").await;
     assert_eq!(node.client().location(printed["code"].as_str().unwrap()).await, "https://example.com/menu");
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

@@ -45,7 +45,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     editor.press("Sign in").await;
     editor.sees("marketing").await;
 
-    editor.fill("Your long link", "https://example.com/first").await;
+    editor.fill("Target", "https://example.com/first").await;
     editor.press("Shorten").await;
     editor.sees("Your short link is ready").await;
     let links = node.client().get("/api/v1/links?owner=all").await.json();
@@ -53,7 +53,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     for browser in [&admin, &editor] {
         browser.open(&format!("/ui/links/{code}/settings")).await;
     }
-    editor.fill("Leads to", "https://example.com/second").await;
+    editor.fill("Target", "https://example.com/second").await;
     editor.press("Save").await;
     editor.sees("Saved").await;
     admin.fill("Title", "Spring").await;
@@ -68,7 +68,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     admin.open("/ui/bin").await;
     admin.sees("by The Editor").await;
     admin.press("Restore").await;
-    admin.sees("Leads to").await;
+    admin.sees("Target").await;
     assert_eq!(node.visitor().location(code).await, "https://example.com/second");
 
     admin.press("People").await;

@@ -18,7 +18,7 @@ async fn a_link_with_a_random_name_a_preview_and_a_status_is_made_and_duplicated
     let node = TestNode::start().await;
     register(&node.client(), "go.example", &json!({})).await;
     let browser = signed_in(&node, "/ui/new").await;
-    browser.fill("Your long link", "https://example.com/").await;
+    browser.fill("Target", "https://example.com/").await;
     browser.run("document.getElementById('domain').value = 'go.example'", &[]).await;
     browser.press("Make this the team’s default").await;
     browser.sees("Saved as the team’s default domain").await;

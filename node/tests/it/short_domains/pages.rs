@@ -38,10 +38,11 @@ async fn visitors_see_the_name_and_logo_of_their_domain_and_are_sent_to_its_own_
         ("/locked", 401, "needs a password"),
         ("/once+", 200, "/ui/report?link=https%3A%2F%2Fgo.example%2Fonce"),
         ("/once", 200, "continue"),
+        ("/ui/report", 200, "action=\"/ui/report\""),
     ] {
         let page = open(GO, path).await;
         assert_eq!(page.status, status, "{path}");
-        for part in [text, "Go &#60;Team&#62;", "src=\"/static/logo?v="] {
+        for part in [text, "Go &#60;Team&#62;", "src=\"/static/logo?v=", "/static/neutral.css"] {
             assert!(page.text().contains(part), "{path} lacks {part}: {}", page.text());
         }
         assert!(!["First Site", "\"/s/", "Make a short link"].iter().any(|it| page.text().contains(it)), "{path}");
@@ -59,7 +60,7 @@ async fn visitors_see_the_name_and_logo_of_their_domain_and_are_sent_to_its_own_
         assert_eq!(visit(&admin, SHOP, name).await, expected, "{name}");
     }
     assert_eq!(visit(&admin, "other.example", "missing").await, "first-unknown");
-    for path in ["/login?next=%2F", "/ui/links", "/ui/report?link=x"] {
+    for path in ["/login?next=%2F", "/ui/links"] {
         assert_eq!(open(GO, path).await.header("location"), format!("https://sho.rt/s{path}"));
     }
     assert_eq!(open(GO, "/ui/links?q=ü").await.header("location"), "https://sho.rt/s/ui/links?q=%C3%BC");

@@ -9,7 +9,9 @@ use stint_model::domain::access::{Scope, Scopes};
 use stint_model::domain::permit::ManageTeam;
 use stint_model::domain::person::Team;
 
+use super::language::english;
 use super::session::Session;
+use super::texts::Texts;
 use crate::http::brand::Brand;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
@@ -57,6 +59,8 @@ pub enum Section {
 pub struct Layout {
     /// The name and look of the site.
     pub brand: Arc<Brand>,
+    /// The page's language. Only the pages for visitors of links have another one than English.
+    pub texts: &'static Texts,
     /// What all addresses of own pages begin with: the path of the public URL, such as `/s`, or nothing.
     pub base: String,
     /// False on a node that serves only IDs. It has no teams, and only the pages "IDs" and "Cluster".
@@ -117,6 +121,7 @@ impl Layout {
         let scopes = session.map_or_else(Scopes::default, |session| session.identity.caller.scopes);
         Self {
             brand: Arc::clone(&api.settings.brand),
+            texts: english(),
             base: api.settings.base_path().to_owned(),
             has_links: api.has_links(),
             section,

@@ -1,7 +1,5 @@
 //! The pages for visitors of links: where a link leads, why it doesn't work, and what went wrong.
 
-use std::sync::Arc;
-
 use askama::Template;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -14,10 +12,13 @@ use url::form_urlencoded;
 
 use super::format::{day, sentence, time, without_scheme};
 use super::layout::{Layout, Section, page};
-use super::session::KnownSession;
+use super::session::Session;
+use super::texts::{Sentence, Texts};
+use super::visitor::Visitor;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::state::{Api, IdApi};
+use crate::http::state::IdApi;
 use crate::http::visitors::SCAN_MARKER;
+use crate::problem::PageData;
 
 /// The longest address that a page repeats, in characters.
 const LONGEST_ADDRESS: usize = 100;
@@ -26,11 +27,12 @@ const LONGEST_ADDRESS: usize = 100;
 #[template(path = "preview.html")]
 struct Preview<'a> {
     layout: Layout,
-    host: String,
+    /// `None` for an app.
+    host: Option<String>,
     /// The target: the text before its host, the host, and the text after it.
     url: (&'a str, &'a str, &'a str),
-    created: String,
-    expires: Option<String>,
+    created: UnixMs,
+    expires: Option<UnixMs>,
     /// Whether other visitors may get another target.
     has_rules: bool,
     short_url: String,
@@ -60,13 +62,20 @@ struct Confirm<'a> {
 #[template(path = "message.html")]
 struct Message<'a> {
     layout: Layout,
-    title: &'a str,
-    text: String,
-    /// The address that the visitor opened, if there is no such link.
-    address: Option<String>,
+    title: String,
+    text: Text,
     /// Whether this domain's front page has the form for creating links. Only the first domain's does.
     has_form: bool,
     request_id: &'a str,
+}
+
+/// What a page says below its title.
+enum Text {
+    Plain(String),
+    /// A sentence with a time, and perhaps a second sentence.
+    Dated(&'static Sentence, UnixMs, Option<&'static Sentence>),
+    /// The address that the visitor opened, for which there is no link.
+    Mistyped(String),
 }
 
 #[derive(Template)]
@@ -83,26 +92,24 @@ struct Explanation {
     kind: ProblemKind,
 }
 
-/// Shows that a link leads this visitor to `target`. `name` is the one that the visitor has requested.
-pub(crate) fn preview(
-    api: &Api,
-    domain: Option<&ShortDomain>,
-    link: &Link,
-    name: &str,
-    target: &TargetUrl,
-) -> Response {
+/// Shows that a link leads this visitor to `target`. `short_url` has the name that the visitor has requested.
+pub(crate) fn preview(visitor: &Visitor<'_>, link: &Link, short_url: String, target: &TargetUrl) -> Response {
     let url = target.around_host();
-    let host =
-        if target.is_web() { target.readable_host().unwrap_or_else(|| url.1.to_owned()) } else { "an app".to_owned() };
-    let (created, expires) = (day(link.created_at), link.content.as_ref().and_then(|it| it.expires_at).map(day));
-    let (has_rules, short_url) = (!link.options().rules.is_empty(), api.short_url(link.domain(), name));
-    page(StatusCode::OK, &Preview { layout: layout(api, domain), host, url, created, expires, has_rules, short_url })
+    let preview = Preview {
+        layout: visitor.layout(),
+        host: target.is_web().then(|| target.readable_host().unwrap_or_else(|| url.1.to_owned())),
+        url,
+        created: link.created_at,
+        expires: link.content.as_ref().and_then(|it| it.expires_at),
+        has_rules: !link.options().rules.is_empty(),
+        short_url,
+    };
+    visitor.page(StatusCode::OK, &preview)
 }
 
 /// Asks whether to follow a link with a visit limit, without revealing where it leads. `query` is from the short URL.
 pub(crate) fn confirm(
-    api: &IdApi,
-    domain: Option<&ShortDomain>,
+    visitor: &Visitor<'_>,
     query: Option<&str>,
     forwards_query: bool,
     origin: Option<&str>,
@@ -110,7 +117,7 @@ pub(crate) fn confirm(
     let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
     let parameters =
         query.filter(|(name, _)| forwards_query || name.starts_with("utm_") || name == SCAN_MARKER).collect();
-    before_redirect(page(StatusCode::OK, &Confirm { layout: layout(api, domain), origin, parameters }))
+    before_redirect(visitor.page(StatusCode::OK, &Confirm { layout: visitor.layout(), origin, parameters }))
 }
 
 /// Redirects to a page that the operator has configured. The status is always 302, because a new link may take the
@@ -130,89 +137,92 @@ fn before_redirect(mut response: Response) -> Response {
     response
 }
 
-/// Explains a problem to a person who opened `address`. If they have signed in, the page has their menu.
-pub(crate) fn problem(
-    api: &IdApi,
-    domain: Option<&ShortDomain>,
+/// Explains a problem to a visitor who has opened the short link `address`, or has reported a link.
+pub(crate) fn for_visitor(visitor: &Visitor<'_>, problem: &Problem, request_id: &str, address: &Uri) -> Response {
+    let (kind, layout, texts) = (problem.kind(), visitor.layout(), visitor.texts);
+    let try_later = || Text::Plain(texts.try_later.to_string());
+    let words = match kind {
+        ProblemKind::PasswordNeeded | ProblemKind::PasswordWrong => {
+            let origin = if let Some(PageData::Origin(origin)) = problem.page_data() { Some(&**origin) } else { None };
+            let form = PasswordPage { layout, is_wrong: kind == ProblemKind::PasswordWrong, origin };
+            return before_redirect(visitor.page(kind.status(), &form));
+        }
+        ProblemKind::LinkNotFound | ProblemKind::NotFound => Some((&texts.missing_title, mistyped(visitor, address))),
+        _ if kind.status() == StatusCode::TOO_MANY_REQUESTS => Some((&texts.limited_title, try_later())),
+        _ if kind.status().is_server_error() && visitor.api.has_links() => {
+            Some((&texts.unavailable_title, try_later()))
+        }
+        _ => closed_link(problem, texts),
+    };
+    let Some((title, text)) = words else { return for_user(visitor, problem, request_id, None) };
+    let has_form = visitor.domain.is_none();
+    visitor.page(kind.status(), &Message { layout, title: title.to_string(), text, has_form, request_id })
+}
+
+/// Explains a problem on any other page, in English and with its detail. With a session, the page has the menu.
+pub(crate) fn for_user(
+    visitor: &Visitor<'_>,
     problem: &Problem,
     request_id: &str,
-    address: &Uri,
-    session: Option<&KnownSession>,
+    session: Option<&Session>,
 ) -> Response {
-    let kind = problem.kind();
-    if let ProblemKind::PasswordNeeded | ProblemKind::PasswordWrong = kind {
-        let is_wrong = kind == ProblemKind::PasswordWrong;
-        let form = PasswordPage { layout: layout(api, domain), is_wrong, origin: problem.origin() };
-        return before_redirect(page(kind.status(), &form));
-    }
-    // Pages such as `/ui/links/{code}` can fail with this error too, but they aren't mistyped short URLs.
-    let is_short_url = kind == ProblemKind::LinkNotFound && !address.path().starts_with("/ui/");
-    let address = is_short_url.then(|| {
-        let path = percent_decode_str(address.path()).decode_utf8_lossy();
-        let start = domain.map_or(&api.settings.public_url, |domain| &domain.readable_url);
-        let address = format!("{}{path}", without_scheme(start));
-        address.chars().take(LONGEST_ADDRESS).collect()
-    });
-    let session = session.and_then(KnownSession::get);
-    let (title, text) = match words(problem) {
-        // The visitors' advice "Ask the sender" makes no sense for signed-in users, so they get the problem's detail.
-        (title, _) if kind == ProblemKind::LinkDeleted && session.is_some() => (title, sentence(problem.detail())),
-        // The default title of `forbidden` mentions an API key, but this user has signed in as a person.
-        (_, text) if kind == ProblemKind::Forbidden && session.is_some_and(|session| session.person.is_some()) => {
-            ("You can’t do this", text)
-        }
-        words => words,
+    let (kind, visitor) = (problem.kind(), visitor.in_english());
+    // The default title of `forbidden` mentions an API key.
+    let title = if kind == ProblemKind::Forbidden && session.is_some_and(|session| session.person.is_some()) {
+        "You can’t do this".to_owned()
+    } else {
+        closed_link(problem, visitor.texts).map_or_else(|| kind.title().to_owned(), |(title, _)| title.to_string())
     };
-    let layout = session.map_or_else(|| layout(api, domain), |session| Layout::new(api, Some(session), Section::Home));
-    let message = Message { layout, title, text, address, has_form: domain.is_none(), request_id };
-    page(kind.status(), &message)
+    let layout = session.map_or_else(|| visitor.layout(), |it| Layout::new(visitor.api, Some(it), Section::Home));
+    let text = Text::Plain(sentence(problem.detail()));
+    page(kind.status(), &Message { layout, title, text, has_form: false, request_id })
+}
+
+fn mistyped(visitor: &Visitor<'_>, address: &Uri) -> Text {
+    let path = percent_decode_str(address.path()).decode_utf8_lossy();
+    let start = visitor.domain.as_ref().map_or(&visitor.api.settings.public_url, |domain| &domain.readable_url);
+    Text::Mistyped(without_scheme(start).chars().chain(path.chars()).take(LONGEST_ADDRESS).collect())
+}
+
+/// The title and text for a link that exists, but can't be followed.
+fn closed_link(problem: &Problem, texts: &'static Texts) -> Option<(&'static Sentence, Text)> {
+    let (title, text, advice) = match problem.kind() {
+        ProblemKind::LinkExpired => (&texts.expired_title, &texts.expired_text, Some(&texts.ask_sender)),
+        ProblemKind::LinkUsedUp => (&texts.used_up_title, &texts.used_up_text, Some(&texts.ask_sender)),
+        ProblemKind::LinkNotActive => (&texts.not_yet_title, &texts.not_yet_text, None),
+        ProblemKind::TargetBlocked => (&texts.blocked_title, &texts.blocked_text, None),
+        ProblemKind::LinkDeleted => (&texts.deleted_title, &texts.ask_sender, None),
+        ProblemKind::LinkDisabled => (&texts.disabled_title, &texts.disabled_text, None),
+        ProblemKind::LinkBlocked => (&texts.legal_title, &texts.legal_text, None),
+        _ => return None,
+    };
+    let text = match problem.page_data() {
+        Some(PageData::Time(at)) => Text::Dated(text, *at, advice),
+        Some(PageData::Reason(reason)) => Text::Plain(reason.clone()),
+        _ => Text::Plain(advice.map_or_else(|| text.to_string(), |advice| format!("{text} {advice}"))),
+    };
+    Some((title, text))
 }
 
 /// Says when a link expired.
-pub(crate) fn expired(at: UnixMs) -> String {
-    format!("the link worked until {}", day(at))
+pub(crate) fn expired(at: UnixMs) -> Problem {
+    Problem::new(ProblemKind::LinkExpired, format!("the link worked until {}", day(at)))
+        .with_page_data(Some(PageData::Time(at)))
 }
 
 /// Says when a link begins to work.
-pub(crate) fn scheduled(at: UnixMs) -> String {
-    format!("the link works from {}", time(at))
+pub(crate) fn scheduled(at: UnixMs) -> Problem {
+    Problem::new(ProblemKind::LinkNotActive, format!("the link works from {}", time(at)))
+        .with_page_data(Some(PageData::Time(at)))
 }
 
 /// What a kind of problem means, for programmers.
 pub(crate) fn explanation(api: &IdApi, kind: ProblemKind) -> Response {
-    page(StatusCode::OK, &Explanation { layout: layout(api, None), kind })
+    page(StatusCode::OK, &Explanation { layout: Layout::new(api, None, Section::None), kind })
 }
 
 /// Answers `/` on a further domain (an added short domain): redirects to its `home_url`, or shows its name and logo.
-pub fn front_page(api: &IdApi, domain: &ShortDomain) -> Response {
-    let plain = || page(StatusCode::OK, &FrontPage { layout: layout(api, Some(domain)), host: domain.readable_host() });
+pub fn front_page(visitor: &Visitor<'_>, domain: &ShortDomain) -> Response {
+    let plain = || visitor.page(StatusCode::OK, &FrontPage { layout: visitor.layout(), host: domain.readable_host() });
     domain.settings.home_url.as_ref().map_or_else(plain, send_to)
-}
-
-/// The layout of pages for visitors. A further short domain has its own name and logo, and no path prefix.
-fn layout(api: &IdApi, domain: Option<&ShortDomain>) -> Layout {
-    let mut layout = Layout::new(api, None, Section::None);
-    if let Some(domain) = domain {
-        layout.brand = Arc::new(layout.brand.on(domain));
-        layout.base.clear();
-    }
-    layout
-}
-
-/// The title and text of a problem, in words for visitors.
-fn words(problem: &Problem) -> (&'static str, String) {
-    const ASK: &str = "Ask the sender for a new one.";
-    match problem.kind() {
-        ProblemKind::LinkExpired => ("This link has expired", format!("{} {ASK}", sentence(problem.detail()))),
-        ProblemKind::LinkUsedUp => {
-            ("This link is used up", format!("It could be opened a limited number of times. {ASK}"))
-        }
-        ProblemKind::LinkNotActive => ("This link doesn’t work yet", sentence(problem.detail())),
-        ProblemKind::TargetBlocked => ("This link is blocked", "It leads to a site that may be harmful.".to_owned()),
-        ProblemKind::LinkDeleted => ("This link was deleted", ASK.to_owned()),
-        // The detail is shown verbatim, because the link's owner may have written it.
-        ProblemKind::LinkDisabled => ("This link is switched off", problem.detail().to_owned()),
-        ProblemKind::LinkBlocked => ("This link is blocked for legal reasons", problem.detail().to_owned()),
-        kind => (kind.title(), sentence(problem.detail())),
-    }
 }

@@ -34,10 +34,12 @@ use crate::http::extract::content_type;
 use crate::http::hosts;
 use crate::http::html::form::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::html::message;
+use crate::http::html::visitor::Visitor;
 use crate::http::limits::Sender;
 use crate::http::state::Api;
 use crate::http::visitor_limits::admit;
 use crate::http::visitors::{agent, is_scan_marker, named_country, origin, profile, restore_origin, wants_json};
+use crate::problem::PageData;
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
 /// target takes effect immediately.
@@ -299,10 +301,8 @@ impl Attempt<'_> {
         }
         count(api, Some(&follow));
         if limited && !may_use_up {
-            let domain = api.short_domains.of_request(self.host);
             return Ok(Some(message::confirm(
-                api,
-                domain.as_deref(),
+                &self.visitor(),
                 uri.query(),
                 link.options().forward_query,
                 origin(headers),
@@ -329,8 +329,12 @@ impl Attempt<'_> {
             None => return Ok(None),
         };
         if !wants_json(&self.request.headers) {
-            let domain = self.api.short_domains.of_request(self.host);
-            return Ok(Some(message::preview(self.api, domain.as_deref(), &link, self.name, url)));
+            return Ok(Some(message::preview(
+                &self.visitor(),
+                &link,
+                self.api.short_url(link.domain(), self.name),
+                url,
+            )));
         }
         let preview = LinkPreview {
             code: self.name.to_owned(),
@@ -340,6 +344,10 @@ impl Attempt<'_> {
             expires_at: link.content.as_ref().and_then(|content| content.expires_at).map(|expiry| expiry.to_string()),
         };
         Ok(Some(Json(preview).into_response()))
+    }
+
+    fn visitor(&self) -> Visitor<'_> {
+        Visitor::new(self.api, self.api.short_domains.of_request(self.host), &self.request.headers)
     }
 
     /// Counts a link that can't be followed, and says why.
@@ -448,10 +456,11 @@ fn refuse(missed: &Follow, path: &str) -> Problem {
         Follow::Deleted => explained(ProblemKind::LinkDeleted),
         Follow::Disabled(disabled) => {
             let kind = if disabled.is_legal() { ProblemKind::LinkBlocked } else { ProblemKind::LinkDisabled };
-            disabled.reason().map_or_else(|| explained(kind), |reason| Problem::new(kind, reason))
+            let problem = disabled.reason().map_or_else(|| explained(kind), |reason| Problem::new(kind, reason));
+            problem.with_page_data(disabled.reason().map(|reason| PageData::Reason(reason.to_owned())))
         }
-        Follow::Expired(at) => Problem::new(ProblemKind::LinkExpired, message::expired(*at)),
-        Follow::Scheduled(at) => Problem::new(ProblemKind::LinkNotActive, message::scheduled(*at)),
+        Follow::Expired(at) => message::expired(*at),
+        Follow::Scheduled(at) => message::scheduled(*at),
         Follow::UsedUp => explained(ProblemKind::LinkUsedUp),
         Follow::To { .. } | Follow::Missing => {
             let shown: String = path.chars().take(64).collect();

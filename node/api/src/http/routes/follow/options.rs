@@ -14,6 +14,7 @@ use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
 use crate::http::visitors::{agent, is_scan_marker, named_country, origin};
+use crate::problem::PageData;
 
 /// Refuses the visitor if the link has a password, and `given` is missing or wrong.
 pub(super) async fn check_password(
@@ -43,7 +44,7 @@ pub(super) async fn check_password(
         None => Problem::new(ProblemKind::PasswordNeeded, "send the link's password in the header X-Link-Password"),
         Some(_) => Problem::new(ProblemKind::PasswordWrong, "this isn't the link's password").guessed(),
     };
-    Err(problem.coming_from(origin(&request.headers)))
+    Err(problem.with_page_data(origin(&request.headers).map(|origin| PageData::Origin(origin.to_owned()))))
 }
 
 /// The final target for this visitor, after applying rules and forwarding. `rest` is the path after the link's name.
