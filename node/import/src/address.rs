@@ -6,6 +6,10 @@ use percent_encoding::percent_decode_str;
 use stint_model::domain::hosts::MAX_HOST_LENGTH;
 use stint_model::domain::short_domain;
 
+/// Common endings of files. None of them is a top-level domain, as `zip` and `md` are.
+const FILE_TYPES: &str = "html htm shtml xhtml php asp aspx jsp cfm cgi pdf txt xml json csv ics doc docx xls xlsx ppt \
+                          pptx png jpg jpeg gif svg webp mp3 mp4";
+
 /// The host in a text such as `Go.Example:8443` or `https://bücher.example/sale`, as the server spells it.
 pub fn host_in(text: &str) -> Option<String> {
     let authority = after_scheme(text).unwrap_or(text).split(['/', '?', '#']).next()?;
@@ -36,4 +40,17 @@ pub(crate) fn is_one_url(text: &str) -> bool {
     let scheme = text.split_once("://").map(|(scheme, _)| scheme);
     scheme.is_some_and(|scheme| !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphabetic()))
         && !text.contains(char::is_whitespace)
+}
+
+/// Of the columns with these cells, the one to suggest for the targets: the last with a URL, because tables have the
+/// old address before the new one.
+pub(crate) fn likely_target<T>(cells: impl Iterator<Item = (T, impl AsRef<str>)>) -> Option<T> {
+    cells.filter(|(_, cell)| is_one_url(cell.as_ref().trim())).last().map(|(column, _)| column)
+}
+
+/// Whether a target begins with the name of a file, such as `prices.html`, instead of a scheme or a host.
+pub(crate) fn begins_with_file(target: &str) -> bool {
+    let first = target.split(['/', '?', '#']).next().filter(|first| !first.contains(':'));
+    let ending = first.and_then(|first| first.rsplit_once('.')).map(|(_, ending)| ending);
+    ending.is_some_and(|ending| FILE_TYPES.split(' ').any(|known| known.eq_ignore_ascii_case(ending)))
 }

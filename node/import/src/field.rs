@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use stint_model::domain::link_field::LinkField;
+
 /// What a column contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Field {
@@ -194,6 +196,35 @@ impl Field {
         NAMES.into_iter().find(|(_, all, one)| has(all) || has(one)).map(|(field, ..)| field)
     }
 
+    /// The column for a field of a link.
+    pub(crate) const fn of(field: LinkField) -> Option<Self> {
+        Some(match field {
+            LinkField::Url => Self::Url,
+            LinkField::Title => Self::Title,
+            LinkField::Notes => Self::Notes,
+            LinkField::Tags => Self::Tags,
+            LinkField::ValidFrom => Self::ValidFrom,
+            LinkField::ExpiresAt => Self::ExpiresAt,
+            LinkField::MaxVisits => Self::MaxVisits,
+            LinkField::Password => Self::Password,
+            LinkField::Disabled => Self::Disabled,
+            LinkField::ForwardQuery => Self::ForwardQuery,
+            LinkField::ForwardPath => Self::ForwardPath,
+            LinkField::Rules => Self::Rules,
+            LinkField::RedirectStatus => Self::RedirectStatus,
+            LinkField::SocialTitle => Self::SocialTitle,
+            LinkField::SocialDescription => Self::SocialDescription,
+            LinkField::SocialImage => Self::SocialImage,
+            LinkField::OtherNames => Self::FormerCodes,
+            LinkField::Social => return None,
+        })
+    }
+
+    /// All headings that have a meaning by themselves, in lower case and without punctuation.
+    pub fn headings() -> impl Iterator<Item = &'static str> {
+        NAMES.into_iter().flat_map(|(_, all, one)| all.split_ascii_whitespace().chain(one.split_ascii_whitespace()))
+    }
+
     /// The name in the API, such as `social.title` for the column `social_title`.
     pub(crate) fn api_name(self) -> String {
         self.to_string().replace("social_", "social.")
@@ -247,14 +278,21 @@ pub(crate) fn plain(name: &str) -> String {
         .collect()
 }
 
-/// The field that the user has chosen for the column `name`. The last choice wins.
+/// The field that the user has chosen for the column `name`, which is one of these `headings`. A choice that is exactly
+/// one heading applies to no other, so `URL (live)` doesn't mean `URL (staging)`. The last choice wins.
+pub(crate) fn chosen_among(choices: &[(String, Field)], name: &str, headings: &[String]) -> Option<Field> {
+    let applies = |chosen: &String| chosen == name || plain(chosen) == plain(name) && !headings.contains(chosen);
+    choices.iter().rfind(|(chosen, _)| applies(chosen)).map(|(_, field)| *field)
+}
+
+/// Like [`chosen_among`], without regard to other columns.
 pub(crate) fn chosen(choices: &[(String, Field)], name: &str) -> Option<Field> {
-    choices.iter().rfind(|(chosen, _)| plain(chosen) == plain(name)).map(|(_, field)| *field)
+    chosen_among(choices, name, &[])
 }
 
 /// Adds the `newer` choices, and removes the earlier ones for the same columns.
 pub fn with_choices(mut choices: Vec<(String, Field)>, newer: &[(String, Field)]) -> Vec<(String, Field)> {
-    choices.retain(|(name, _)| chosen(newer, name).is_none());
+    choices.retain(|(name, _)| newer.iter().all(|(new, _)| !new.eq_ignore_ascii_case(name)));
     choices.extend_from_slice(newer);
     choices
 }

@@ -54,6 +54,19 @@ impl Record {
         self.get("alias").into_iter().chain(self.restored("drawn_code")).chain(further).filter_map(Value::as_str)
     }
 
+    /// The alias, and the further names that an update adds to a link that exists.
+    pub(crate) fn names_in_update(&self) -> impl Iterator<Item = &str> {
+        let added = self.get("mode").and_then(|mode| mode.get("add_names"));
+        let lists = added.map_or([self.get("other_names"), self.restored("former_codes")], |_| [added, None]);
+        let further = lists.into_iter().flatten().filter_map(Value::as_array).flatten();
+        self.get("alias").into_iter().chain(further).filter_map(Value::as_str)
+    }
+
+    /// Whether a row of an update has no name by which it may find a link.
+    pub(crate) fn must_be_new(&self) -> bool {
+        self.get("mode").and_then(|mode| mode["find_by"].as_array()).is_some_and(Vec::is_empty)
+    }
+
     /// Whether an update leaves the link's target as it is, because the row has none.
     pub(crate) fn keeps_target(&self) -> bool {
         self.text("url") == Some("") && self.get("mode").is_some_and(|mode| mode["needs_link"] == true)

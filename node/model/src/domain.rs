@@ -17,6 +17,7 @@ pub mod hosts;
 pub mod identity;
 pub mod label;
 pub mod link;
+pub mod link_field;
 pub mod on_domain;
 pub mod packed_link;
 pub mod periods;

@@ -6,6 +6,7 @@ mod field_set;
 mod hand_over;
 mod history;
 mod reset;
+mod row_names;
 mod update_row;
 
 use std::sync::Arc;
@@ -89,6 +90,13 @@ pub enum LinkError {
     RowOfOtherLink { name: Alias, other: Alias },
     #[error("this domain inherits `{0}` from the first domain; to change that link, write its short URL there")]
     InheritedName(Alias),
+    #[error(
+        "a link has the name `{0}`, but the row lacks that link's short URL; write the short URL to change the link, \
+         or remove the name to make a new one"
+    )]
+    RowWithoutShortUrl(Alias),
+    #[error("`{name}` leads to the link `{other}`, because case is ignored; to change it, write its name exactly")]
+    OtherCase { name: Alias, other: Alias },
     #[error(transparent)]
     HandOver(#[from] HandOverRefusal),
     #[error("the change is invalid")]

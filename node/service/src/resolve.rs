@@ -171,7 +171,22 @@ impl ResolveLinks {
         domain: Option<DomainId>,
         name: &str,
     ) -> Result<Option<Link>, StoreError> {
-        let Some(key) = self.key(domain, name).await? else { return Ok(None) };
+        self.latest_behind(self.key(domain, name).await?).await
+    }
+
+    /// Like [`Self::find_latest_on`], for an alias in any letter case. Finds nothing unless case is ignored.
+    pub(super) async fn find_latest_in_any_case(
+        &self,
+        domain: Option<DomainId>,
+        name: &str,
+    ) -> Result<Option<Link>, StoreError> {
+        let Some(name) = possible_name(domain, name).filter(|_| self.ignore_case) else { return Ok(None) };
+        self.latest_behind(self.look_up(&name.caseless_form().on(domain)).await?).await
+    }
+
+    /// The link with this key, or the link at which it points.
+    async fn latest_behind(&self, key: Option<Key>) -> Result<Option<Link>, StoreError> {
+        let Some(key) = key else { return Ok(None) };
         let found = self.read_latest(key).await?;
         match found.as_ref().and_then(|link| link.naming.points_to) {
             Some(key) => self.read_latest(key).await,

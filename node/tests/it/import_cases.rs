@@ -23,7 +23,7 @@ use crate::support::short_domains::register;
 use crate::support::{DEADLINE, TestNode};
 
 const SITE: &str = "https://example.com/";
-/// The links that exist before each case of `updates.txt`.
+/// The links that exist before each case of `updates.txt` and `which_link.txt`.
 const BEFORE: &str = "slug,url,title,notes,forward_query,status,password
 fairs/graz,@graz-1,,,,,
 fairs/linz,@linz-1,,,,,
@@ -121,20 +121,24 @@ fn differences(output: &str) -> Vec<&str> {
     report.lines().filter(|line| line.starts_with("  ") || line.starts_with("links: ") || is_link(line)).collect()
 }
 
-async fn check(case: &str, first_file: &str) -> Result<(), String> {
-    let node = TestNode::start_with(&[("http.public_url", "https://sho.rt")]).await;
+async fn start(settings: &[(&str, &str)]) -> TestNode {
+    let node = TestNode::start_with(&[&[("http.public_url", "https://sho.rt")], settings].concat()).await;
     register(&node.client(), "go.test", &json!({})).await;
     add_host(&node.client(), "go.test", "www.go.test", None).await;
+    node
+}
+
+async fn check(node: &TestNode, case: &str, first_file: &str) -> Result<(), String> {
     let mut file = first_file.replace('@', SITE);
-    assert_eq!(run(&node, &file, &[], "").await.0, 0);
+    assert_eq!(run(node, &file, &[], "").await.0, 0);
     for (number, mut step) in (1..).zip(steps(case)) {
         if !step.file.is_empty() {
             file = step.file;
         }
-        let before = links(&node, case).await;
-        let (dry_code, dry_run) = run(&node, &file, &[&step.flags[..], &["--dry-run"]].concat(), "").await;
-        let (code, output) = run(&node, &file, &step.flags, &step.typed).await;
-        let after = links(&node, case).await;
+        let before = links(node, case).await;
+        let (dry_code, dry_run) = run(node, &file, &[&step.flags[..], &["--dry-run"]].concat(), "").await;
+        let (code, output) = run(node, &file, &step.flags, &step.typed).await;
+        let after = links(node, case).await;
         let mut changed: Vec<_> = after.iter().filter(|link| !before.contains(link)).map(|(_, text)| &**text).collect();
         changed.sort_unstable();
         step.links.sort_unstable();
@@ -156,7 +160,7 @@ async fn check(case: &str, first_file: &str) -> Result<(), String> {
 async fn check_all(table: &str, first_file: &str) {
     let mut failures = Vec::new();
     for case in table.trim_start_matches("== ").split("\n== ") {
-        failures.extend(check(case, first_file).await.err());
+        failures.extend(check(&start(&[]).await, case, first_file).await.err());
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
@@ -174,4 +178,51 @@ async fn each_file_of_another_product_gives_its_links() {
 #[tokio::test]
 async fn each_update_changes_its_links_and_no_others() {
     check_all(include_str!("import_cases/updates.txt"), BEFORE).await;
+}
+
+#[tokio::test]
+async fn each_row_means_one_link() {
+    check_all(include_str!("import_cases/which_link.txt"), BEFORE).await;
+}
+
+#[tokio::test]
+async fn a_link_on_a_closed_domain_can_be_changed_but_none_is_created() {
+    let node = start(&[]).await;
+    node.client().create(&json!({ "url": SITE, "alias": "flyer", "domain": "go.test" })).await;
+    assert_eq!(node.client().put("/api/v1/domains/go.test", &json!({ "closed": true })).await.status, 200);
+    let case = "
+$ --update
+| short_url,url
+| https://go.test/flyer,@1
+| https://go.test/fresh,@1
+? 0 new, 1 changed, 0 unchanged, 1 refused
+fails
++ go.test/flyer @1
+$ --update;--domain;go.test
+| flyer,@2
++ go.test/flyer @2";
+    check(&node, case, "").await.unwrap_or_else(|failure| panic!("{failure}"));
+}
+
+#[tokio::test]
+async fn a_dry_run_knows_that_case_is_ignored() {
+    let case = "
+$ --update
+| short_url,url,other_names
+| https://sho.rt/GRAZ,@1,
+| https://sho.rt/fairs/linz,@linz-1,HATS
+? `GRAZ` leads to the link `graz`
+? 0 new, 0 changed, 0 unchanged, 2 refused
+fails";
+    let node = start(&[("links.ignore_case", "true")]).await;
+    check(&node, case, BEFORE).await.unwrap_or_else(|failure| panic!("{failure}"));
+}
+
+#[tokio::test]
+async fn a_dry_run_says_if_the_server_was_not_asked() {
+    let node = start(&[]).await;
+    for (key, is_warned) in [("a-wrong-key", true), (&*node.key, false)] {
+        let (_, _, said) = import(&node, key, SITE, &["--dry-run"]).await;
+        assert_eq!(said.contains("the server wasn't asked"), is_warned, "{said}");
+    }
 }

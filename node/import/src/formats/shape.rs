@@ -13,7 +13,7 @@ use super::settings::{Format, Settings};
 use super::spaced::{Spaced, is_redirect, may_have_name, pair, web_server};
 use super::table::{DELIMITERS, Table, cells};
 use super::text::{Charset, is_comment};
-use crate::address::{host_and_path, host_in, is_one_url};
+use crate::address::{host_and_path, host_in, is_one_url, likely_target};
 use crate::field::{Field, chosen};
 use crate::hint::Hint;
 use crate::refusal::{ReadError, Refusal, Remedy, Stop, quote};
@@ -249,8 +249,8 @@ fn unknown_header(header: &str, first: &str, settings: &Settings) -> Refusal {
     let is_target = |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| {
         may_be_target(cell.trim(), settings) && chosen(&settings.columns, name).or_else(|| Field::named(name)).is_none()
     };
-    // Tables of redirects have the old address before the new one.
-    let guess = names.iter().zip(cells(first, delimiter)).rfind(is_target).map(|(name, _)| name.trim().to_owned());
+    let guess =
+        likely_target(names.iter().zip(cells(first, delimiter)).filter(is_target)).map(|name| name.trim().to_owned());
     let cause = format!("none of the columns {} is known as the target", quote(&names.join(", ")));
     Refusal::invalid(cause).with(Remedy::Target(guess))
 }

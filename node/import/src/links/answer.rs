@@ -41,6 +41,8 @@ pub struct Change {
     pub differences: Vec<FieldChange>,
     /// The protection and names that the link keeps, although the row lacks them.
     pub kept: Vec<String>,
+    /// The row's names that the link lacks, and doesn't get.
+    pub ignored_names: Vec<String>,
     pub last_changed_at: Option<String>,
     pub last_changed_by: Option<String>,
 }

@@ -95,14 +95,23 @@ impl Chains {
 }
 
 /// Builds the request for the row `pointer`, which redirects to `link`: a copy of `link` with the names of `pointer` as
-/// its additional names. The link's original additional names are left out, because its own row sends them.
+/// its additional names. The link's original additional names are left out, because its own row sends them. In an
+/// update, that row can't add all of them once the link exists, so the request keeps those.
 fn with_names(link: &Record, pointer: &Record) -> Record {
     let mut request = link.clone();
     let mut restore = if let Some(Value::Object(restore)) = request.take("restore") { restore } else { Map::new() };
-    let names = pointer.link_names().filter(|name| Some(*name) != link.text("alias"));
-    if restore.insert("former_codes".to_owned(), names.collect()).is_some() {
+    let mut names: Vec<_> = pointer.link_names().filter(|name| Some(*name) != link.text("alias")).collect();
+    if link.get("mode").is_some() {
+        let added: Vec<_> = pointer.names_in_update().collect();
+        let drawn = link.restored("drawn_code").and_then(Value::as_str);
+        names.extend(link.link_names().filter(|name| link.names_in_update().chain(drawn).all(|it| it != *name)));
+        if names != added {
+            request.set_mode("add_names", added);
+        }
+    } else if restore.contains_key("former_codes") {
         restore.remove("drawn_code");
     }
+    restore.insert("former_codes".to_owned(), names.into());
     request.set("restore", restore);
     request
 }

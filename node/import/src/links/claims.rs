@@ -5,15 +5,12 @@ use std::hash::{BuildHasher, Hash, RandomState};
 use std::num::NonZeroU32;
 
 use serde_json::Value;
+use stint_model::domain::link_field::{FieldKind, LinkField};
 
 use super::answer::Answer;
 use super::row::Row;
 use crate::record::Record;
 use crate::refusal::{Refusal, quote};
-
-/// The fields that must be equal in two rows for one link, besides the target, the times and the labels.
-const SETTINGS: [&str; 8] =
-    ["max_visits", "password", "disabled", "forward_query", "forward_path", "rules", "redirect_status", "social"];
 
 /// The claims of the rows so far. They hold only hashes, because an input can have millions of rows.
 #[derive(Default)]
@@ -55,9 +52,9 @@ impl Claims {
         let (mut first_name_taken, mut further_name_taken) = (None, None);
         for request in row.link.iter_mut().flatten().chain(&mut row.siblings) {
             let has_target = request.keeps_target() || request.target().is_some();
-            let Some(alias) = request.text("alias").filter(|_| has_target) else { continue };
+            let Some(alias) = request.text("alias").filter(|_| has_target && !request.must_be_new()) else { continue };
             let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
-            let conflict = self.take_names(request, row.line, unit).err();
+            let conflict = self.take_names(request, false, row.line, unit).err();
             // A row that redirects to another row's link only adds a name to that link. Only the link's own row updates
             // the other fields, even if it comes later in the input.
             if row.pointer.is_some() || is_known && !row.shares_link {
@@ -78,9 +75,11 @@ impl Claims {
         }
     }
 
-    /// Claims the request's names. Returns false if an earlier row has the same link. The error is a conflict.
-    pub(super) fn take_names(&mut self, request: &Record, line: u64, unit: &str) -> Result<bool, String> {
-        let (mut names, domain) = (request.link_names(), request.text("domain"));
+    /// Claims the names that the request gives its link, which are all of them if the link `is_new`. Returns false if
+    /// an earlier row has the same link. The error is a conflict.
+    pub(super) fn take_names(&mut self, request: &Record, is_new: bool, line: u64, unit: &str) -> Result<bool, String> {
+        let names: Vec<_> = if is_new { request.link_names().collect() } else { request.names_in_update().collect() };
+        let (mut names, domain) = (names.into_iter(), request.text("domain"));
         let Some(alias) = names.next() else { return Ok(true) };
         let wanted = self.describe(request, line);
         let found = *self.names.entry(self.hasher.hash_one((domain, alias))).or_insert(wanted);
@@ -130,14 +129,15 @@ impl Claims {
 
     fn describe(&self, request: &Record, line: u64) -> Claim {
         let given = |field: &str| request.get(field).filter(|value| !matches!(value, Value::Null | Value::Bool(false)));
-        let times = ["valid_from", "expires_at"].map(|field| request.time(field));
+        let settings = LinkField::of_kinds(&[FieldKind::Protection, FieldKind::Forwarding, FieldKind::Presentation]);
+        let settings: Vec<_> = settings.map(|it| request.time(it.name()).ok_or_else(|| given(it.name()))).collect();
         let tags = request.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
         let tags = Some(tags.collect::<BTreeSet<_>>()).filter(|tags| !tags.is_empty());
         let [title, notes] = ["title", "notes"].map(|field| request.text(field).map(|text| self.short_hash(text)));
         Claim {
             line,
             target: (!request.is_deleted()).then(|| self.short_hash(request.target())),
-            settings: self.short_hash((SETTINGS.map(given), times, request.restored("password_hash"))),
+            settings: self.short_hash((settings, request.restored("password_hash"))),
             labels: [title, notes, tags.map(|tags| self.short_hash(tags))],
         }
     }

@@ -15,10 +15,10 @@ use super::names::NameReader;
 use super::notes::Note;
 use super::options::Options;
 use super::row::{Origin, Row};
-use super::update::{fields_of_cells, keep_target, keep_unedited_texts, mark_as_update};
+use super::update::{clearable, fields_of_cells, keep_target, keep_unedited_texts, mark_as_update};
 use crate::field::{Field, plain};
 use crate::plan::UNCALCULATED;
-use crate::plan::cells::{Unclear, count, flag, is_any, is_placeholder};
+use crate::plan::cells::{Unclear, count, flag, is_any, is_formula_error, is_placeholder};
 use crate::plan::columns::{Column, Mapping};
 use crate::plan::dates::{Dates, is_never};
 use crate::plan::doubts::Today;
@@ -47,17 +47,18 @@ pub(super) struct Converter {
 
 impl Converter {
     pub(super) fn new(options: &Options) -> Self {
+        let mut options = options.clone();
+        if options.update {
+            // Only the server knows whether a row on a closed domain changes a link, or would create one.
+            options.domains.open.append(&mut options.domains.closed);
+        }
         Self {
-            options: options.clone(),
             dates: options.date_reader(),
             names: NameReader::default(),
-            survey: Survey::new(
-                &options.columns,
-                options.update,
-                Today { dates: options.date_reader(), now: options.now },
-            ),
+            survey: Survey::new(options.update, Today { dates: options.date_reader(), now: options.now }),
             has_history: false,
             unsettled: Vec::new(),
+            options,
         }
     }
 
@@ -131,6 +132,15 @@ impl Converter {
     ) -> Option<Refusal> {
         let mut refusals = Vec::new();
         for (column, cell) in mapping.columns.iter().zip(cells) {
+            // Stint's own table has no formulas until somebody edits it, and a title can be `#N/A`.
+            if is_formula_error(cell.trim()) && (self.options.update || mapping.product != Some(Product::Stint)) {
+                if clearable().any(|field| field == column.field) {
+                    draft.notes.push(Note::FormulaError);
+                    continue;
+                } else if matches!(column.field, Field::Password | Field::Utm) && !is_placeholder(cell.trim()) {
+                    refusals.push(Refusal::invalid("the cell's formula has failed").in_column(&column.name));
+                }
+            }
             let is_quoted = mapping.may_be_saved_table && mapping.product.is_none() && column.field.is_text();
             let cell = if is_quoted { Cow::Owned(unquote(cell)) } else { Cow::Borrowed(&**cell) };
             refusals.extend(
@@ -367,6 +377,14 @@ fn tells_of_rule(column: &Column, cell: &str) -> bool {
     flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" || column.name.starts_with("geo.")
 }
 
+fn may_be_code(name: &str) -> bool {
+    name.len() <= 10 && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
+fn is_drawn(mapping: &Mapping, column: usize, name: &str) -> bool {
+    mapping.columns[column].field == Field::DrawnCode && may_be_code(name)
+}
+
 /// Gives a link its domain and its names there.
 fn named(
     mut link: Record,
@@ -375,7 +393,16 @@ fn named(
     mapping: &Mapping,
     is_update: bool,
 ) -> Record {
-    let Group { domain, mut names } = group;
+    let Group { domain, mut names, find_by, added } = group;
+    // The defaults are left out, so that older servers still take the row.
+    if let Some(((_, alias), further)) = names.split_first().filter(|_| is_update) {
+        if find_by.is_empty() || find_by.iter().any(|name| name != alias) {
+            link.set_mode("find_by", find_by);
+        }
+        if further.iter().any(|(at, name)| !added.contains(name) && !is_drawn(mapping, *at, name)) {
+            link.set_mode("add_names", added);
+        }
+    }
     if !names.is_empty() {
         link.set("alias", names.remove(0).1);
         link.take("alias_length");
@@ -385,9 +412,7 @@ fn named(
         // saves the server a transaction. But link keys are shared by all domains, so doing this on a further domain
         // would block the name on the first domain. And in an update, `drawn_code` says which link a row is from.
         let is_code = |(at, name): &mut (usize, String)| {
-            (domain.is_none() && !is_update || mapping.columns[*at].field == Field::DrawnCode)
-                && name.len() <= 10
-                && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            is_drawn(mapping, *at, name) || domain.is_none() && !is_update && may_be_code(name)
         };
         restore.extend(names.pop_if(is_code).map(|(_, code)| ("drawn_code".to_owned(), code.into())));
         restore.insert("former_codes".to_owned(), names.into_iter().map(|(_, name)| name).collect());

@@ -41,15 +41,36 @@ pub(super) struct Found {
     pub(super) name: String,
     /// The host of the short URL that contained the name.
     pub(super) host: Option<String>,
-    /// Whether the name is kept even if another column has the same name.
-    pub(super) may_repeat: bool,
+    pub(super) source: Source,
+    /// The name with the folder that was dropped from it, if its short URL is one of this server.
+    pub(super) with_folder: Option<String>,
+}
+
+/// Where a row has a name. **In an update, the first source in this order says which link the row means**, and only
+/// [`Self::FurtherNames`] adds names to a link that exists. A new link gets all names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Source {
+    /// A short URL of this server. If the row has several, the first one that exists decides.
+    OwnUrl,
+    /// A short URL on another host.
+    OtherUrl,
+    /// A short URL without a host, or a column such as `slug` in a table without short URLs.
+    Path,
+    /// A column such as `keyword` in a table with short URLs. This source and the following ones never find a link.
+    Beside,
+    FurtherNames,
+    DrawnCode,
 }
 
 /// The names of a row on one domain.
+#[derive(Default)]
 pub(super) struct Group {
     /// `None` for the first domain.
     pub(super) domain: Option<String>,
     pub(super) names: Names,
+    /// The names by which an update finds the link, and those that it adds.
+    pub(super) find_by: Vec<String>,
+    pub(super) added: Vec<String>,
 }
 
 /// The names of a row by domain.
@@ -81,6 +102,11 @@ impl Domains {
     /// Whether the host belongs to a known short domain.
     pub fn has(&self, host: &str) -> bool {
         self.first.as_deref() == Some(host) || self.open.contains(host) || self.closed.contains(host)
+    }
+
+    /// Whether rows can go to this further domain. An update can change links where the team can create none.
+    pub fn takes_rows(&self, host: &str, is_update: bool) -> bool {
+        self.open.contains(host) || is_update && self.closed.contains(host)
     }
 
     /// The domain and the name in a URL that leads back to the server. The first domain is `None`.
@@ -138,14 +164,18 @@ impl Domains {
         // the user wants to move the link to that domain.
         let chosen = stated.filter(|stated| self.has(stated) && printed.iter().all(|host| host != stated));
         let mut placed = Placed { groups: Vec::new(), routes: Vec::new(), printed: Vec::new() };
-        for Found { column, name, host, may_repeat } in found {
-            let names = placed.names_of(self, host.as_deref().or(of_row), chosen)?;
-            if may_repeat || names.iter().all(|(_, known)| *known != name) {
+        for Found { column, name, host, source, with_folder } in found {
+            let Group { names, find_by, added, .. } = placed.group_of(self, host.as_deref().or(of_row), chosen)?;
+            if source == Source::OwnUrl || source < Source::Beside && find_by.is_empty() {
+                find_by.extend(with_folder.into_iter().chain([name.clone()]));
+            }
+            added.extend((source == Source::FurtherNames).then(|| name.clone()));
+            if source == Source::DrawnCode || names.iter().all(|(_, known)| *known != name) {
                 names.push((column, name));
             }
         }
         if placed.groups.is_empty() {
-            placed.names_of(self, of_row, chosen)?;
+            placed.group_of(self, of_row, chosen)?;
         }
         Ok(placed)
     }
@@ -153,8 +183,8 @@ impl Domains {
 
 impl Placed {
     /// Picks the short domain for names from `host`, notes the choice in `routes`, and returns that
-    /// domain's list of names.
-    fn names_of(&mut self, domains: &Domains, host: Option<&str>, chosen: Option<&str>) -> Result<&mut Names, Refusal> {
+    /// domain's group.
+    fn group_of(&mut self, domains: &Domains, host: Option<&str>, chosen: Option<&str>) -> Result<&mut Group, Refusal> {
         let to = host.filter(|host| domains.has(host)).or(chosen).or(domains.default.as_deref());
         if let Some(closed) = to.filter(|to| domains.closed.contains(*to)) {
             return Err(Refusal::closed_domain(closed));
@@ -168,10 +198,10 @@ impl Placed {
         }
         let domain = domain.map(|host| domains.domain_of(host));
         let at = self.groups.iter().position(|group| group.domain.as_deref() == domain).unwrap_or_else(|| {
-            self.groups.push(Group { domain: domain.map(str::to_owned), names: Names::new() });
+            self.groups.push(Group { domain: domain.map(str::to_owned), ..Group::default() });
             self.groups.len() - 1
         });
-        Ok(&mut self.groups[at].names)
+        Ok(&mut self.groups[at])
     }
 
     /// The names on all domains.

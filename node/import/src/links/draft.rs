@@ -8,6 +8,7 @@ use stint_model::domain::target_url::TargetUrl;
 use super::campaign;
 use super::labels::{fit_notes, fit_tags, fit_title, one_line};
 use super::notes::Note;
+use crate::address::begins_with_file;
 use crate::field::Field;
 use crate::plan::cells::{DELETED, STOPPED, WORKING, flag, is_any, list, redirect_status};
 use crate::plan::columns::Column;
@@ -92,7 +93,7 @@ impl Draft {
             let is_public = url.hosts().all(|host| !is_shortener(&host) && !is_private(&host));
             url.is_web() && is_public && url.as_str().len() <= MAX_RULE_TARGET
         };
-        if cell.parse::<TargetUrl>().is_ok_and(is_usable) {
+        if !begins_with_file(cell) && cell.parse::<TargetUrl>().is_ok_and(is_usable) {
             self.device_rules.push(json!({ "url": cell, "devices": [device] }));
         } else {
             self.notes.push(Note::RedirectRules);

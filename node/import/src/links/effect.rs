@@ -33,7 +33,7 @@ pub struct Effect {
     pub target: String,
     pub change: Change,
     /// What stays as it is, although a cell says otherwise.
-    pub ignored: Vec<&'static str>,
+    pub ignored: Vec<String>,
 }
 
 /// In the order in which reports list them.
@@ -67,7 +67,7 @@ impl EffectKind {
 
 impl Effect {
     pub(super) fn new(row: &Row, request: &Record, answer: &Answer) -> Self {
-        let Change { changed, was_deleted, kept, .. } = &answer.change;
+        let Change { changed, was_deleted, kept, ignored_names, .. } = &answer.change;
         let lacks_name = row.pointer.is_some() && row.shares_link && answer.problem.is_some();
         let is_new = (answer.status == 201 || answer.code.is_empty()) && !lacks_name;
         let adds_name = row.pointer.as_ref().filter(|_| row.shares_link && (is_new || !changed.is_empty()));
@@ -86,12 +86,14 @@ impl Effect {
         let is_ignored = |(field, columns, _): &(&str, &[Field], _)| {
             row.pointer.is_none() && kept.iter().any(|it| it == field) && columns.iter().any(|it| row.has_column(*it))
         };
+        let names = ignored_names.iter().filter(|_| row.pointer.is_none());
+        let names = names.map(|name| format!("the link doesn't get the name `{name}`"));
         Self {
             kind,
             short_url,
             target: request.text("url").filter(|_| kind == EffectKind::New).map(abridged).unwrap_or_default(),
             change: answer.change.clone(),
-            ignored: IGNORED.into_iter().filter(is_ignored).map(|(.., words)| words).collect(),
+            ignored: IGNORED.into_iter().filter(is_ignored).map(|(.., words)| words.to_owned()).chain(names).collect(),
         }
     }
 

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use serde_json::Value;
 use stint_model::domain::alias_length::AliasLength;
+use stint_model::domain::link_field::LinkField;
 use stint_model::domain::redirect::RedirectStatus;
 use stint_model::domain::social::{ImageUrl, SocialDescription, SocialTitle};
 use stint_model::domain::target_url::TargetUrl;
@@ -18,30 +19,8 @@ use super::row::Row;
 use crate::record::Record;
 use crate::refusal::{Refusal, quote};
 
-/// The fields of a create request. The server refuses others.
-const FIELDS: [&str; 21] = [
-    "url",
-    "alias",
-    "other_names",
-    "domain",
-    "expires_at",
-    "max_visits",
-    "title",
-    "notes",
-    "tags",
-    "disabled",
-    "valid_from",
-    "password",
-    "forward_query",
-    "forward_path",
-    "rules",
-    "alias_length",
-    "redirect_status",
-    "social",
-    "reuse",
-    "restore",
-    "mode",
-];
+/// What a create request can have besides the fields of a link. The server refuses anything else.
+const OF_REQUESTS: [&str; 6] = ["alias", "domain", "alias_length", "reuse", "restore", "mode"];
 
 /// Predicts the outcome of each row of one input, given the rows before it.
 pub struct Forecast {
@@ -82,7 +61,8 @@ impl Forecast {
     /// Refuses a row that no server would take, whatever the other rows are.
     pub fn check(&self, row: &mut Row) {
         let Ok(Some(link)) = &row.link else { return };
-        let unknown = link.names().find(|name| !FIELDS.contains(name));
+        let is_field = |name: &str| LinkField::named(name).is_some_and(|field| field.parent().is_none());
+        let unknown = link.names().find(|name| !is_field(name) && !OF_REQUESTS.contains(name));
         if let Some(name) = unknown {
             row.refuse(Refusal::invalid(format!("unknown field {}; correct or remove it", quote(name))));
         } else if let Err((field, refusal)) = self.validate(link) {
@@ -105,14 +85,18 @@ impl Forecast {
             Err(cause) => return Some(conflict(row, cause).into()),
         };
         answers.iter_mut().filter(|_| is_repeat).for_each(|answer| answer.change = Change::default());
+        let is_new = answers.first()?.code.is_empty();
         let mut answers = answers.into_iter();
         let mut outcome = Outcome { is_repeat, ..row.outcome(answers.next()?) };
         if outcome.has_link() && self.options.finds_duplicates {
-            match self.claims.take_names(link, row.line, unit) {
+            match self.claims.take_names(link, is_new, row.line, unit) {
                 Ok(true) => {}
                 Ok(false) => {
                     outcome.result.iter_mut().for_each(|made| made.is_new = false);
                     outcome.effects.iter_mut().for_each(Effect::follow_earlier_row);
+                }
+                Err(cause) if is_new && row.pointer.is_none() && !row.shares_link => {
+                    outcome = conflict(row, cause).into()
                 }
                 Err(cause) => outcome.result = Err(conflict(row, cause)),
             }
@@ -120,7 +104,8 @@ impl Forecast {
         for (sibling, mut answer) in row.siblings.iter().zip(answers) {
             if outcome.has_link() {
                 if answer.problem.is_none() && self.options.finds_duplicates {
-                    answer.problem = self.claims.take_names(sibling, row.line, unit).err().map(taken);
+                    answer.problem =
+                        self.claims.take_names(sibling, answer.code.is_empty(), row.line, unit).err().map(taken);
                 }
                 row.add_sibling(&mut outcome, sibling, &answer);
             }

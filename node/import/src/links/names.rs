@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use stint_model::domain::alias::{Alias, AliasError, compose};
 use stint_model::domain::hosts::is_shortener;
 
-use super::domains::{Domains, Found, Placed};
+use super::domains::{Domains, Found, Placed, Source};
 use super::notes::Note;
 use super::options::{Folder, Options};
 use crate::address::{decode, host_and_path, host_in};
@@ -71,7 +71,6 @@ impl NameReader {
             let (column, cell) = (&mapping.columns[at], cells.get(at).map_or("", |cell| cell.trim()));
             // Stint puts a quote before a name such as `-sale`.
             let cell = cell.strip_prefix('\'').unwrap_or(cell);
-            let is_drawn = column.field == Field::DrawnCode;
             let is_list = matches!(column.field, Field::ShortUrl | Field::FormerCodes);
             // In a shortener's export every link has a name, so `null` is a real name there.
             let is_exact = mapping.product.is_some() && cell.starts_with(char::is_alphabetic) && !cell.contains('/');
@@ -84,23 +83,28 @@ impl NameReader {
             let one = Some(cell).filter(|cell| !has_several && !cell.is_empty());
             for text in several.iter().map(String::as_str).chain(one) {
                 let url = ShortUrl::read(text, column.field, &options.domains);
-                let exact = url.as_ref().and_then(|url| exact_name(url, mapping.product, &names, options));
-                let found = match (exact, &url) {
-                    (Some(name), _) => check(name).map(|name| vec![name]),
-                    (None, Some(url)) => self.names_in(url, mapping.product, &names, options, notes),
-                    (None, None) => bare_names(text, column.field, mapping.product, options, notes),
+                let found = match &url {
+                    Some(url) => self.names_in(url, mapping, &names, options, notes),
+                    None => bare_names(text, column.field, mapping.product, options, notes),
                 };
                 let host = url.as_ref().and_then(|url| url.host.clone());
                 if let Some((host, url)) = host.as_ref().zip(url.as_ref()) {
                     printed.push((host.clone(), url.path.to_string()));
                     notes.extend((url.own_name.is_none() && options.domains.has(host)).then_some(Note::OutsideBase));
                 }
+                let mut source = source(column.field, url.as_ref(), mapping);
+                let whole = url.and_then(|url| url.own_name).filter(|_| options.folder.is_none());
                 for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
-                    let found = Found { column: at, name, host: host.clone(), may_repeat: is_drawn };
-                    add(&mut names, found, exact.is_some(), mapping, &options.domains);
+                    if !names.iter().any(|it| it.name == name && it.host == host && it.source == source) {
+                        let with_folder = whole.clone().filter(|whole| *whole != name);
+                        names.push(Found { column: at, name, host: host.clone(), source, with_folder });
+                    }
+                    // A second name from one text is only a guess.
+                    source = source.max(Source::Beside);
                 }
             }
         }
+        put_in_order(&mut names, mapping, options);
         add_secret_key(mapping, cells, &mut names, notes)?;
         place(names, printed, mapping, cells, options, notes)
     }
@@ -108,14 +112,24 @@ impl NameReader {
     fn names_in(
         &mut self,
         url: &ShortUrl<'_>,
-        product: Option<Product>,
+        mapping: &Mapping,
         known: &[Found],
         options: &Options,
         notes: &mut Vec<Note>,
     ) -> Result<Vec<String>, Refusal> {
         let same: Vec<String> =
             known.iter().map(|known| &known.name).filter(|name| ends_with_name(&url.path, name)).cloned().collect();
-        if !same.is_empty() && url.host.as_deref().is_none_or(|host| !is_shortener(host)) {
+        let (product, is_saved_table) = (mapping.product, mapping.product == Some(Product::Stint));
+        // In an update and in Stint's own table, a short URL of this server means its whole path. Only another
+        // shortener's export shows which part of the path was that shortener's folder.
+        let is_folder_known = mapping.may_have_folder && (product == Some(Product::Yourls) || !same.is_empty());
+        let is_exact = (options.update || is_saved_table) && options.folder.is_none() && !is_folder_known;
+        if let Some(name) = url.own_name.as_deref().filter(|name| is_exact && !name.is_empty()) {
+            return Ok(vec![check(name)?]);
+        }
+        let may_drop =
+            !options.update || options.folder.map_or(is_folder_known || is_saved_table, |it| it == Folder::Drop);
+        if may_drop && !same.is_empty() && url.host.as_deref().is_none_or(|host| !is_shortener(host)) {
             return Ok(same);
         }
         let path = url.own_name.as_deref().unwrap_or(&url.path);
@@ -129,7 +143,7 @@ impl NameReader {
             _ if options.has_one_folder => Folder::Both,
             // Keep only the last path segment. YOURLS has no slashes in names, and Stint's export has names with
             // slashes in the column `code`.
-            Some(Product::Stint | Product::Yourls) => Folder::Drop,
+            Some(Product::Stint | Product::Yourls) if may_drop => Folder::Drop,
             Some(Product::Dub) => Folder::Keep,
             _ => {
                 self.short_urls += 1;
@@ -164,10 +178,9 @@ fn place(
     notes: &mut Vec<Note>,
 ) -> Result<Placed, Refusal> {
     let stated = stated_host(mapping, cells, options)?;
-    // The codes in a saved row are on the domain of its short URL, even if somebody has edited the cell `domain`.
-    let is_saved_row =
-        options.update && mapping.may_be_saved_table && printed.iter().any(|(host, _)| options.domains.has(host));
-    let placed = options.domains.place(stated.as_deref().filter(|_| !is_saved_row), names)?;
+    // In an update, the names are on the domain of the short URL, even if somebody has edited the cell `domain`.
+    let is_decided = options.update && names.first().is_some_and(|first| first.source == Source::OwnUrl);
+    let placed = options.domains.place(stated.as_deref().filter(|_| !is_decided), names)?;
     notes.extend(stated.filter(|host| options.domains.is_ignored(host, &placed)).map(|_| Note::DomainIgnored));
     for (at, name) in placed.groups.iter().filter(|group| group.domain.is_none()).flat_map(|group| &group.names) {
         check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
@@ -182,23 +195,15 @@ fn place(
     Ok(Placed { printed, ..placed })
 }
 
-/// The name in a short URL, if no folder needs to be guessed: in an update and in Stint's own table, a short URL of
-/// this server means its whole path.
-fn exact_name<'a>(
-    url: &'a ShortUrl<'_>,
-    product: Option<Product>,
-    known: &[Found],
-    options: &Options,
-) -> Option<&'a str> {
-    if options.folder.is_some() || !(options.update || product == Some(Product::Stint)) {
-        return None;
+fn source(field: Field, url: Option<&ShortUrl<'_>>, mapping: &Mapping) -> Source {
+    match (field, url) {
+        (Field::ShortUrl, Some(ShortUrl { host: Some(_), own_name: Some(_), .. })) => Source::OwnUrl,
+        (Field::ShortUrl, Some(ShortUrl { host: Some(_), .. })) => Source::OtherUrl,
+        (Field::Alias, _) if mapping.find(Field::ShortUrl).is_some() => Source::Beside,
+        (Field::FormerCodes, _) => Source::FurtherNames,
+        (Field::DrawnCode, _) => Source::DrawnCode,
+        _ => Source::Path,
     }
-    // The export of another shortener on this host shows which part of the path was that shortener's folder.
-    let is_folder_known = match product {
-        None | Some(Product::Stint) => false,
-        Some(other) => other == Product::Yourls || known.iter().any(|it| ends_with_name(&url.path, &it.name)),
-    };
-    url.own_name.as_deref().filter(|name| !is_folder_known && !name.is_empty())
 }
 
 /// The names for a text that is no URL.
@@ -237,20 +242,19 @@ fn ends_with_name(path: &str, name: &str) -> bool {
     path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
 }
 
-/// Adds a name to those of a row, unless it is among them. `is_exact` is for a name from [`exact_name`].
-fn add(names: &mut Vec<Found>, new: Found, is_exact: bool, mapping: &Mapping, domains: &Domains) {
-    let Some(first) = names.first() else { return names.push(new) };
-    let is_repeat = if new.may_repeat {
-        // On the first domain, a name that can be a generated code is the link's code anyway.
-        new.name == first.name && first.host.as_ref().is_some_and(|host| !domains.open.contains(host))
-    } else {
-        names.iter().any(|known| known.name == new.name && known.host == new.host)
-    };
-    // The short URL says which link is meant, not a column such as `code` or `keyword` beside it.
-    let is_own_table = matches!(mapping.product, None | Some(Product::Stint));
-    let comes_first = is_exact && is_own_table && mapping.columns[first.column].field == Field::Alias;
-    if !is_repeat {
-        names.insert(if comes_first { 0 } else { names.len() }, new);
+/// Moves the name that says which link is meant to the front, where it becomes the alias.
+fn put_in_order(names: &mut Vec<Found>, mapping: &Mapping, options: &Options) {
+    if options.update {
+        names.sort_by_key(|name| name.source);
+    } else if mapping.product == Some(Product::Stint) {
+        names.sort_by_key(|name| name.source != Source::OwnUrl);
+    }
+    // On the first domain, a name that can be a generated code is the link's code anyway.
+    if let [Found { name, host: Some(host), .. }, .., last] = &names[..]
+        && (last.source, &last.name) == (Source::DrawnCode, name)
+        && !options.domains.open.contains(host)
+    {
+        names.pop();
     }
 }
 

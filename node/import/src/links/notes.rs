@@ -74,6 +74,8 @@ pub enum Note {
     OutsideBase,
     /// The column `domain` and the short URL name different short domains.
     DomainIgnored,
+    /// A cell has a spreadsheet's error, such as `#N/A`.
+    FormulaError,
 }
 
 impl Note {
@@ -104,65 +106,58 @@ impl Note {
 
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NewCode => f.write_str("the link gets a new code and loses its names, without --keep-codes"),
-            Self::NoHistory => f.write_str(
-                "the creation date and clicks are lost: they need a key with the scope `links:write`, and a server \
+        f.write_str(match self {
+            Self::NewCode => "the link gets a new code and loses its names, without --keep-codes",
+            Self::NoHistory => "the creation date and clicks are lost: they need a key with the scope `links:write`, and a server \
                  of this release",
-            ),
-            Self::Placeholder => f.write_str("a placeholder such as N/A is no name"),
-            Self::Deleted => f.write_str("the link was deleted, so it doesn't redirect, and its name stays taken"),
-            Self::Skipped => f.write_str("the link was deleted and keeps no name, so it is skipped"),
-            Self::Disabled => f.write_str("the link was disabled, banned or archived, so it is disabled"),
-            Self::TitleCut => write!(f, "the title is cut to {MAX_TITLE_LENGTH} characters"),
+            Self::Placeholder => "a placeholder such as N/A is no name",
+            Self::Deleted => "the link was deleted, so it doesn't redirect, and its name stays taken",
+            Self::Skipped => "the link was deleted and keeps no name, so it is skipped",
+            Self::Disabled => "the link was disabled, banned or archived, so it is disabled",
+            Self::TitleCut => return write!(f, "the title is cut to {MAX_TITLE_LENGTH} characters"),
             Self::TagsChanged => {
-                write!(
+                return write!(
                     f,
                     "the tags are cut to {MAX_TAGS} tags of {MAX_TAG_LENGTH} characters without commas or control characters"
-                )
+                );
             }
-            Self::BadDate => f.write_str("the creation date can't be read, so it is lost"),
-            Self::BadClicks => f.write_str("the clicks are no whole number, so they are lost"),
-            Self::BadRedirectStatus => f.write_str("the redirect status isn't 301, 302, 307 or 308, so it is ignored"),
-            Self::NoTimeZone => f.write_str("a time without a zone is read as UTC"),
-            Self::WholeNumber => f.write_str("a name such as 4711.0 is a number, so it works as 4711"),
-            Self::NoPassword => f.write_str("a placeholder such as `none` or `-` is no password, so the link is open"),
-            Self::RedirectRules => f.write_str("the link loses its redirect rules, and keeps its default target"),
-            Self::SeveralDomains => f.write_str(
-                "the names are on several domains, so each gets a link of its own, and the first has the clicks",
-            ),
-            Self::NotesCut => write!(f, "the notes are cut to {MAX_NOTES_BYTES} bytes"),
-            Self::SecretKey => f.write_str("the link is secret, so it works only with its key, as in `name/key`"),
-            Self::ForwardsQuery => f.write_str("the link passes on the visitor's query, as by default in its product"),
-            Self::ForwardsPath => f.write_str("the link passes on a longer path, as by default in its product"),
-            Self::Wildcard => f.write_str("without `:splat` in the target, only the name before `/*` redirects"),
-            Self::OtherCampaign => f.write_str("the target has another value than a UTM column, and keeps it"),
-            Self::FurtherName => f.write_str(
-                "the row points at another row's short URL, so it becomes a further name of that link, without a \
+            Self::BadDate => "the creation date can't be read, so it is lost",
+            Self::BadClicks => "the clicks are no whole number, so they are lost",
+            Self::BadRedirectStatus => "the redirect status isn't 301, 302, 307 or 308, so it is ignored",
+            Self::NoTimeZone => "a time without a zone is read as UTC",
+            Self::WholeNumber => "a name such as 4711.0 is a number, so it works as 4711",
+            Self::NoPassword => "a placeholder such as `none` or `-` is no password, so the link is open",
+            Self::RedirectRules => "the link loses its redirect rules, and keeps its default target",
+            Self::SeveralDomains => "the names are on several domains, so each gets a link of its own, and the first has the clicks",
+            Self::NotesCut => return write!(f, "the notes are cut to {MAX_NOTES_BYTES} bytes"),
+            Self::SecretKey => "the link is secret, so it works only with its key, as in `name/key`",
+            Self::ForwardsQuery => "the link passes on the visitor's query, as by default in its product",
+            Self::ForwardsPath => "the link passes on a longer path, as by default in its product",
+            Self::Wildcard => "without `:splat` in the target, only the name before `/*` redirects",
+            Self::OtherCampaign => "the target has another value than a UTM column, and keeps it",
+            Self::FurtherName => "the row points at another row's short URL, so it becomes a further name of that link, without a \
                  title, tags, notes or clicks of its own",
-            ),
-            Self::FinalTarget => f.write_str(
-                "the row points at another row's short URL, but needs a link of its own, so it gets the final target",
-            ),
+            Self::FinalTarget => "the row points at another row's short URL, but needs a link of its own, so it gets the final target",
             Self::AnyCase => {
-                f.write_str("the name worked in any letter case; here, that needs the setting links.ignore_case")
+                "the name worked in any letter case; here, that needs the setting links.ignore_case"
             }
-            Self::AnyDashes => f.write_str("the name worked without its dashes too; here, that needs another name"),
-            Self::OwnParameters => f.write_str("a visitor's parameter no longer replaces one that the target has"),
-            Self::RulesStay => f.write_str("if the link exists, it keeps its rules and its targets for devices"),
+            Self::AnyDashes => "the name worked without its dashes too; here, that needs another name",
+            Self::OwnParameters => "a visitor's parameter no longer replaces one that the target has",
+            Self::RulesStay => "if the link exists, it keeps its rules and its targets for devices",
             Self::HistoryStays => {
-                f.write_str("the link exists, so the row's clicks, visits and creation date are ignored")
+                "the link exists, so the row's clicks, visits and creation date are ignored"
             }
-            Self::CampaignWithoutTarget => f.write_str("without a column of targets, the UTM columns are ignored"),
+            Self::CampaignWithoutTarget => "without a column of targets, the UTM columns are ignored",
             Self::OutsideBase => {
-                f.write_str("the short URL lacks the path of Stint's public URL, so that path is added")
+                "the short URL lacks the path of Stint's public URL, so that path is added"
             }
             Self::DomainIgnored => {
-                f.write_str("the cell `domain` is ignored, because the short URL has another domain")
+                "the cell `domain` is ignored, because the short URL has another domain"
             }
+            Self::FormulaError => "a cell with a formula's error, such as #N/A, is ignored",
             Self::BothFolders => {
-                f.write_str("all short URLs have the same folder, so each name works with and without it")
+                "all short URLs have the same folder, so each name works with and without it"
             }
-        }
+        })
     }
 }

@@ -14,10 +14,10 @@ use super::options::Options;
 use super::row::Row;
 use super::summary::Layout;
 use super::update::{fields_of_object, keep_target, mark_as_update};
-use crate::address::host_in;
+use crate::address::{host_in, likely_target};
 use crate::field::{Field, chosen};
 use crate::plan::Format;
-use crate::plan::columns::{Column, Mapping};
+use crate::plan::columns::Mapping;
 use crate::plan::products::Product;
 use crate::record::Record;
 use crate::refusal::{Refusal, Remedy};
@@ -231,11 +231,8 @@ impl Objects {
                 mapping
             }
         };
-        let is_target = |(_, cell): &(_, &Cow<'_, str>)| cell.starts_with("http") && cell.contains("://");
-        let is_open =
-            |it: &Column| it.field == Field::Ignore && chosen(&self.converter.options.columns, &it.name).is_none();
-        let unknown = mapping.columns.iter().zip(&cells).filter(|(column, _)| is_open(column)).find(is_target);
-        if let Some((column, _)) = unknown.filter(|_| mapping.find(Field::Url).is_none()) {
+        let open = mapping.columns.iter().zip(&cells).filter(|(it, _)| it.field == Field::Ignore && !it.is_chosen);
+        if let Some(column) = likely_target(open).filter(|_| mapping.find(Field::Url).is_none()) {
             if cells.len() > 1 && column.name.contains('.') && cells.iter().all(|cell| cell.contains("://")) {
                 let cause = "the names are in groups; put them into one object, for example with `jq add`";
                 return Row::new(Err(Refusal::invalid(cause)));

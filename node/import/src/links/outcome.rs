@@ -91,6 +91,9 @@ impl Row {
         let lacking = request.and_then(|request| refused_name(request, problem));
         let link_exists = lacking.is_some() || is_updated;
         let text = match (lacking, &self.why_no_new_link) {
+            (Some(name), _) if self.is_update && self.pointer.is_some() => {
+                format!("the link `{alias}` lacks the name `{name}`, which another link has; use the final target")
+            }
             (Some(name), _) => format!("the link exists as `{alias}`, but lacks the name `{name}`: {detail}"),
             _ if is_updated => format!("the link exists as `{alias}`, but lacks the row's new names: {detail}"),
             _ if *status == 409 && is_deleted && self.is_update => {

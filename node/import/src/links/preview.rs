@@ -12,7 +12,7 @@ use super::notes::Note;
 use super::options::Options;
 use super::reader::Reader;
 use super::summary::{Layout, Summary};
-use crate::field::{Field, chosen};
+use crate::field::Field;
 use crate::refusal::{ReadError, Remedy, Stop};
 
 /// The most column choices that a preview tries out, since trying means reading the input again.
@@ -63,7 +63,9 @@ pub fn preview<R: Read + Send + 'static>(
             let answer = doubt.refusal.remedy.as_ref().map(Remedy::suggestion).unwrap_or_default();
             let has_target = |choices: &[(String, Field)]| choices.iter().any(|(_, field)| *field == Field::Url);
             if !(answer.is_empty() || has_target(&answer) && has_target(&suggested))
-                && answer.iter().all(|(name, _)| !name.is_empty() && chosen(&options.columns, name).is_none())
+                && answer.iter().all(|(name, _)| {
+                    !name.is_empty() && options.columns.iter().all(|(it, _)| !it.eq_ignore_ascii_case(name))
+                })
             {
                 answered.push(doubt.clone());
                 options.columns.extend(answer.iter().cloned());

@@ -14,6 +14,7 @@ use super::objects::Objects;
 use super::options::Options;
 use super::row::Row;
 use super::summary::Layout;
+use crate::address::begins_with_file;
 use crate::hint::Hint;
 use crate::plan::mapped::MappedRecords;
 use crate::plan::{Content, Description, Position};
@@ -55,7 +56,6 @@ impl Reader {
     pub fn layout(&self) -> Layout {
         let Description { format, kind, unit, remarks, encoding } = self.input.records.describe();
         let mut layout = Layout { remarks, ..self.objects.describe(format, &kind, unit) };
-        layout.remarks.extend(self.objects.converter.survey.remark());
         if let Some(encoding) = encoding {
             layout.source = Hint::OtherEncoding.after(format!("{}, in {}", layout.source, encoding.name()));
         }
@@ -114,7 +114,13 @@ impl Iterator for Reader {
         }
         let row = self.read();
         self.has_failed = row.is_err();
-        Some(row.transpose()?.map(|row| {
+        Some(row.transpose()?.map(|mut row| {
+            // The server would take `prices.html` for a host.
+            if let Some(path) =
+                row.text("url").map(str::trim).filter(|url| begins_with_file(url)).map(|url| format!("/{url}"))
+            {
+                row.requests_mut().for_each(|request| request.set("url", path.as_str()));
+            }
             let mut row = self.objects.converter.options.chains.apply(row);
             if let Some(earlier) = &mut self.earlier_rows {
                 row.is_update = true;

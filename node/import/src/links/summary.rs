@@ -10,7 +10,7 @@ use super::effect::{Effect, EffectKind};
 use super::notes::Note;
 use super::outcome::{Made, Outcome};
 use super::row::Row;
-use crate::field::{Field, chosen, plain};
+use crate::field::{Field, plain};
 use crate::hint::{Hint, Message, Wording};
 use crate::plan::Format;
 use crate::plan::survey::PlannedColumn;
@@ -113,6 +113,17 @@ impl Layout {
         self.columns.iter().any(|column| plain(&column.name) == plain(heading))
     }
 
+    /// The warning that the links get no names from the input, although an ignored column may have them.
+    pub fn random_codes(&self, summary: &Summary) -> Option<Message> {
+        let has_ignored = self.columns.iter().any(|column| column.field == Field::Ignore);
+        let start = match summary.links() {
+            count if count == 0 || !has_ignored || self.columns.iter().any(|it| it.field.is_name()) => return None,
+            1 => "1 link gets a random code".to_owned(),
+            count => format!("{count} links get random codes"),
+        };
+        Some(Hint::ChooseNames.after(format!("{start}; if a column that isn't imported has the names")))
+    }
+
     /// The source, and each column with its field and some cells. The `suggested` fields get a question mark.
     pub fn plan(&self, suggested: &[(String, Field)]) -> Vec<String> {
         // Hide `has_options` if it is ignored: Stint's own export has the options in other columns.
@@ -120,7 +131,7 @@ impl Layout {
             self.columns.iter().filter(|column| column.name != "has_options" || column.field != Field::Ignore);
         let width = columns.clone().map(|column| column.name.chars().count()).max().unwrap_or(0).min(MAX_WIDTH);
         let line = |PlannedColumn { name, field, samples }: &PlannedColumn| {
-            let field = format!("{field}{}", if chosen(suggested, name).is_some() { "?" } else { "" });
+            let field = format!("{field}{}", if suggested.iter().any(|(it, _)| it == name) { "?" } else { "" });
             let shown = (1..=samples.len())
                 .rev()
                 .map(|count| samples[..count].join(" | "))
@@ -297,6 +308,7 @@ impl Summary {
     /// The source, the columns, the notes, the differences of an update and the first refusals, as lines of text.
     pub fn report(&self, layout: &Layout) -> Vec<String> {
         let (unit, mut lines) = (layout.unit, layout.plan(&[]));
+        lines.extend(layout.random_codes(self).map(|warning| warning.to_string()));
         lines.extend(self.routes());
         lines.extend(self.notes(unit, Hint::as_flags).into_iter().map(|note| format!("note: {note}")));
         for (line, effect) in self.first_returns.iter().chain(&self.first_changes).chain(&self.first_others) {

@@ -2,30 +2,24 @@
 
 use std::borrow::Cow;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
+use stint_model::domain::link_field::{FieldKind, LinkField};
 use stint_model::domain::spreadsheet::unquote;
 
 use super::row::Row;
 use crate::field::Field;
-use crate::plan::cells::{is_any, redirect_status};
+use crate::plan::cells::{is_any, is_formula_error, redirect_status};
 use crate::plan::columns::{Column, Mapping};
 use crate::record::Record;
 use crate::refusal::Refusal;
 
-/// The fields that an empty cell clears in an update.
-const CLEARABLE: [Field; 9] = [
-    Field::Title,
-    Field::Notes,
-    Field::Tags,
-    Field::ForwardQuery,
-    Field::ForwardPath,
-    Field::RedirectStatus,
-    Field::SocialTitle,
-    Field::SocialDescription,
-    Field::SocialImage,
-];
 /// The fields that an update only clears for `never` or `unlimited`, not for an empty cell.
 const LIMITS: [Field; 3] = [Field::ValidFrom, Field::ExpiresAt, Field::MaxVisits];
+
+/// The fields that an empty cell clears in an update.
+pub(super) fn clearable() -> impl Iterator<Item = Field> {
+    LinkField::of_kinds(&[FieldKind::Label, FieldKind::Forwarding, FieldKind::Presentation]).filter_map(Field::of)
+}
 
 /// The fields that a table row sets or clears in an update. `mark_as_update` adds access restrictions,
 /// such as a password.
@@ -35,7 +29,7 @@ pub(super) fn fields_of_cells(mapping: &Mapping, cells: &[Cow<'_, str>]) -> Vec<
         let is_ignored = column.field == Field::RedirectStatus && !cell.is_empty() && redirect_status(cell).is_none();
         // A `_redirects` file has this cell only for lines with `:splat`.
         let is_absent = column.field == Field::ForwardPath && cell.is_empty() && !mapping.implied.is_empty();
-        CLEARABLE.contains(&column.field) && !is_ignored && !is_absent
+        clearable().any(|it| it == column.field) && !is_ignored && !is_absent && !is_formula_error(cell)
             || LIMITS.contains(&column.field) && is_any(cell, &["never", "unlimited"])
             || column.field == Field::Rules && cell.contains('{')
     };
@@ -51,7 +45,7 @@ pub(super) fn fields_of_object(object: &Record) -> Vec<Field> {
         None => object.get(name).is_some(),
     };
     let has_rules = object.get("rules").and_then(Value::as_array).is_some_and(|rules| !rules.is_empty());
-    CLEARABLE.into_iter().filter(|field| is_given(&field.api_name())).chain(has_rules.then_some(Field::Rules)).collect()
+    clearable().filter(|field| is_given(&field.api_name())).chain(has_rules.then_some(Field::Rules)).collect()
 }
 
 /// Makes a create request update its link. `needs_password` is for a link whose password the input lacks.
@@ -60,13 +54,14 @@ pub(super) fn mark_as_update(request: &mut Record, fields: &[Field], needs_passw
         return;
     }
     let needs_password = needs_password && !request.is_deleted();
-    let protection = LIMITS.iter().chain(&[Field::Password, Field::Disabled]).map(Field::to_string);
-    let mut names: Vec<String> = protection.filter(|name| request.get(name).is_some()).collect();
+    let protection = LinkField::of_kinds(&[FieldKind::Protection]).filter(|it| *it != LinkField::Rules);
+    let mut names: Vec<_> = protection.map(|it| it.name().to_owned()).filter(|it| request.get(it).is_some()).collect();
     names.extend(request.restored("password_hash").map(|_| "password".to_owned()));
     names.extend(fields.iter().map(|field| field.api_name()));
     names.extend(request.get("url").map(|_| "url".to_owned()));
     names.push("other_names".to_owned());
-    request.set("mode", json!({ "update": names, "needs_password": needs_password }));
+    request.set_mode("update", names);
+    request.set_mode("needs_password", needs_password);
 }
 
 /// Lets a row without a target change a live link, and nothing else.

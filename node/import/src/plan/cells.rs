@@ -9,6 +9,9 @@ const PLACEHOLDERS: [&str; 20] = [
     "N/A", "n/a", "#N/A", "n.a.", "NA", "<NA>", "NaN", "nan", "NaT", "NULL", "null", "\\N", "None", "(none)", "TBD",
     "-", "--", "–", "—", "?",
 ];
+/// What Excel, Calc and Google Sheets show for a formula that has failed, in English and German.
+const FORMULA_ERRORS: &str =
+    "#N/A #REF! #VALUE! #DIV/0! #NAME? #NUM! #NULL! #SPILL! #CALC! #ERROR! #NV #BEZUG! #WERT! #ZAHL!";
 const YES: [&str; 10] = ["true", "t", "yes", "y", "1", "1.0", "on", "x", "wahr", "ja"];
 const NO: [&str; 10] = ["false", "f", "no", "n", "0", "0.0", "off", "none", "falsch", "nein"];
 
@@ -50,6 +53,11 @@ pub(crate) enum Unclear {
 
 pub(crate) fn is_placeholder(cell: &str) -> bool {
     PLACEHOLDERS.contains(&cell)
+}
+
+pub(crate) fn is_formula_error(cell: &str) -> bool {
+    cell.starts_with('#') && FORMULA_ERRORS.split(' ').any(|it| it == cell)
+        || cell.starts_with("Err:5") && cell.len() == 7
 }
 
 /// Whether the cell is one of these words, in upper or lower case.

@@ -1,9 +1,10 @@
 //! Decides what each column contains, from the names that people and other shorteners give it.
 
 use super::products::Product;
-use crate::field::{Field, NAMES, chosen, plain};
+use crate::field::{Field, NAMES, chosen_among, is_among, plain};
 use crate::formats::header::column_names;
 use crate::formats::settings::Recognised;
+use crate::refusal::{Refusal, Remedy, quote};
 
 /// The names of a link, each with its column. The first one is its alias.
 pub(crate) type Names = Vec<(usize, String)>;
@@ -14,6 +15,8 @@ pub(crate) struct Column {
     /// The heading, or the column's number if it has no heading.
     pub(crate) name: String,
     pub(crate) field: Field,
+    /// Whether the user has chosen the field.
+    pub(crate) is_chosen: bool,
 }
 
 /// The field that each column of a table maps to.
@@ -29,6 +32,8 @@ pub(crate) struct Mapping {
     pub(crate) implied: &'static [Field],
     /// Whether the columns can be from "Save as CSV", even if somebody has deleted most of them.
     pub(crate) may_be_saved_table: bool,
+    /// See [`Product::may_have_folder`].
+    pub(crate) may_have_folder: bool,
 }
 
 /// The state while fields are assigned to columns.
@@ -95,15 +100,23 @@ impl Mapping {
     /// Maps the columns with these names. The user's choices come first.
     pub(crate) fn new(names: &[impl AsRef<str>], choices: &[(String, Field)]) -> Self {
         let names = column_names(names);
-        let fields: Vec<_> = names.iter().map(|name| chosen(choices, name)).collect();
+        let fields: Vec<_> = names.iter().map(|name| chosen_among(choices, name, &names)).collect();
         let order = (0..names.len()).filter(|at| fields[*at].is_some()).collect();
-        let by_user: Vec<Field> = fields.iter().flatten().copied().collect();
+        let by_user = fields.clone();
         let mut found = Assignment { names: names.iter().map(|name| plain(name)).collect(), fields, order };
         let product = Product::with_columns(|name| found.has_column(name) || names.iter().any(|own| own == name));
         for (field, own) in product.map(Product::columns).unwrap_or_default() {
-            for name in own.split_ascii_whitespace().filter(|_| *field != Field::Url || !by_user.contains(field)) {
+            for name in
+                own.split_ascii_whitespace().filter(|_| !field.has_one_column() || !by_user.contains(&Some(*field)))
+            {
                 found.give(name, *field);
             }
+        }
+        // Beside the chosen target `URL (live)`, the heading `URL (staging)` says nothing.
+        if let Some(target) = by_user.iter().position(|field| *field == Some(Field::Url)).map(|at| plain(&names[at])) {
+            let others =
+                found.names.iter_mut().zip(&by_user).filter(|(name, field)| field.is_none() && **name == target);
+            others.for_each(|(name, _)| name.clear());
         }
         let given: Vec<Field> = found.fields.iter().flatten().copied().collect();
         for (field, all, one) in NAMES {
@@ -119,25 +132,53 @@ impl Mapping {
         }
         found.complete(product);
         let implied = product.map(|product| product.implied(|name| found.has_column(name))).unwrap_or_default();
+        let may_have_folder = product.is_some_and(|product| product.may_have_folder(|name| found.has_column(name)));
         let is_decided = found.fields.iter().map(Option::is_some).collect();
         let Assignment { fields, order: mut ranked, .. } = found;
         ranked.retain(|at| fields[*at].is_some_and(Field::is_name));
         ranked.sort_by_key(|at| fields[*at]);
-        let column = |(name, field): (String, Option<Field>)| Column { name, field: field.unwrap_or(Field::Ignore) };
+        let column = |(at, name): (usize, String)| Column {
+            name,
+            field: fields[at].unwrap_or(Field::Ignore),
+            is_chosen: by_user[at].is_some(),
+        };
         Self {
             may_be_saved_table: matches!(product, None | Some(Product::Stint))
                 && names.iter().any(|it| it == "short_url"),
-            columns: names.into_iter().zip(fields).map(column).collect(),
+            columns: names.into_iter().enumerate().map(column).collect(),
             names: ranked,
             product,
             is_decided,
             implied,
+            may_have_folder,
         }
+    }
+
+    /// The question for the user if two columns compete: for one field, or to say which link an update changes.
+    pub(crate) fn rivalry(&self, is_update: bool) -> Option<Refusal> {
+        let ask = |Column { name, .. }: &Column, cause: String, likely| {
+            Some(Refusal::invalid(cause).in_column(name).with(Remedy::Column(name.clone(), likely)))
+        };
+        for (at, column) in self.columns.iter().enumerate().filter(|(_, column)| column.field.has_one_column()) {
+            if let Some(first) = self.find(column.field).filter(|first| *first < at) {
+                let first = quote(&self.columns[first].name);
+                return ask(column, format!("{first} is `{}` already, which has only one column", column.field), &[]);
+            }
+        }
+        let mut aliases: Vec<_> = self.columns.iter().filter(|column| column.field == Field::Alias).collect();
+        aliases.sort_by_cached_key(|column| is_among(&plain(&column.name), "code keyword"));
+        let is_open = is_update && self.find(Field::ShortUrl).is_none() && aliases.iter().all(|it| !it.is_chosen);
+        let other = quote(&aliases.get(1).filter(|_| is_open)?.name);
+        ask(aliases[0], format!("either it or {other} says which link a row changes"), &[Field::Alias])
     }
 
     /// The first column with this field.
     pub(crate) fn find(&self, field: Field) -> Option<usize> {
         self.columns.iter().position(|column| column.field == field)
+    }
+
+    pub(crate) fn has_chosen_target(&self) -> bool {
+        self.find(Field::Url).is_some_and(|at| self.columns[at].is_chosen)
     }
 
     /// The first column with this [`plain`] name.

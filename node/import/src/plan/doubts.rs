@@ -244,14 +244,6 @@ impl Doubt {
         self.is_certain || self.has_word && self.names.len() * 4 >= self.cells * quarters
     }
 
-    /// Whether each cell is another word in lower case, under a heading that says nothing.
-    pub(crate) fn has_plain_words(&self) -> bool {
-        self.kind == Kind::Unknown
-            && self.cells > 2
-            && self.names.len() == self.cells
-            && self.names.iter().all(|name| name.chars().all(char::is_lowercase))
-    }
-
     /// If this ignored column seems to hold targets, link names or access restrictions: the first affected row, and the
     /// error to show.
     pub(crate) fn verdict(&self, heading: &str) -> Option<(u64, Refusal)> {

@@ -11,7 +11,7 @@ use super::cells::is_placeholder;
 use super::columns::Mapping;
 use super::targets::{IsOwn, adds_campaign};
 use crate::address::{decode, host_and_path};
-use crate::field::{Field, chosen, plain};
+use crate::field::{Field, plain};
 
 /// How many cells are sampled.
 const SAMPLE: usize = 1000;
@@ -36,13 +36,7 @@ struct Evidence {
 
 impl ExtraNames {
     /// Adds a row's cells to the evidence.
-    pub(crate) fn examine(
-        &mut self,
-        mapping: &Mapping,
-        cells: &[Cow<'_, str>],
-        choices: &[(String, Field)],
-        is_own: IsOwn<'_>,
-    ) {
+    pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], is_own: IsOwn<'_>) {
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
         let Some(&first) = mapping.names.first().filter(|_| self.cells < SAMPLE) else { return };
         let alias = cell(first).filter(|_| mapping.columns[first].field == Field::Alias);
@@ -55,14 +49,14 @@ impl ExtraNames {
             let heading = &mapping.columns[at].name;
             let name = plain(heading);
             let is_repeat = at != first && name == plain(&mapping.columns[first].name);
-            if !matches!(&*name, "keyword" | "link" | "url") || is_repeat || chosen(choices, heading).is_some() {
+            if !matches!(&*name, "keyword" | "link" | "url") || is_repeat || mapping.columns[at].is_chosen {
                 continue;
             }
             self.cells += 1;
             let evidence = self.columns.entry(heading.clone()).or_default();
             // If the user has chosen a column such as `New URL`, then `url` has the former targets.
             let host = host_and_path(cell).0;
-            let is_former_target = choices.iter().any(|(_, field)| *field == Field::Url)
+            let is_former_target = mapping.has_chosen_target()
                 && (name == "url" || host == host_and_path(target).0)
                 && !host.is_some_and(is_shortener)
                 && !is_own(cell);

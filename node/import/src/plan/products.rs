@@ -89,12 +89,20 @@ impl Product {
         }
     }
 
+    /// Whether the table is really an export of a product that can run in a folder, such as `example.com/go/`. A
+    /// hand-made table can have `keyword` or `shortCode` too, so this also asks for columns that nobody types.
+    pub(crate) fn may_have_folder(self, has_column: impl Fn(&str) -> bool) -> bool {
+        match self {
+            Self::Shlink => has_column("datecreated") || has_column("createdat") && has_column("shorturl"),
+            Self::Yourls => has_column("ip"),
+            _ => false,
+        }
+    }
+
     /// The options that are on for all links of this product, unless a column says otherwise.
     pub(crate) fn implied(self, has_column: impl Fn(&str) -> bool) -> &'static [Field] {
-        // Hand-made tables can have Shlink's headings `shortCode` and `longUrl` too, so also require its creation date.
-        let is_export = has_column("datecreated") || has_column("createdat") && has_column("shorturl");
         match self {
-            Self::Shlink if is_export && !has_column("forwardquery") => &[Field::ForwardQuery],
+            Self::Shlink if self.may_have_folder(&has_column) && !has_column("forwardquery") => &[Field::ForwardQuery],
             Self::Golink => &[Field::ForwardQuery, Field::ForwardPath],
             _ => &[],
         }

@@ -13,8 +13,7 @@ use super::headings::protection;
 use super::misfits::Misfit;
 use super::products::Product;
 use super::targets::{IsOwn, Targets, adds_campaign};
-use crate::field::{Field, chosen, has_part, plain};
-use crate::hint::{Hint, Message};
+use crate::field::{Field, has_part, plain};
 use crate::refusal::Refusal;
 
 /// How many distinct columns are tracked. In JSON, each object can have different fields.
@@ -35,10 +34,11 @@ pub struct PlannedColumn {
 
 #[derive(Debug)]
 pub(crate) struct Survey {
-    choices: Vec<(String, Field)>,
     is_update: bool,
     today: Today,
     targets: Targets,
+    /// The first [`Mapping::rivalry`].
+    rivalry: Option<Refusal>,
     pub(crate) extra_names: ExtraNames,
     pub(crate) product: Option<Product>,
     columns: IndexMap<(String, u8), Seen>,
@@ -85,12 +85,12 @@ impl Seen {
 }
 
 impl Survey {
-    pub(crate) fn new(choices: &[(String, Field)], is_update: bool, today: Today) -> Self {
+    pub(crate) fn new(is_update: bool, today: Today) -> Self {
         Self {
-            choices: choices.to_vec(),
             is_update,
             today,
             targets: Targets::default(),
+            rivalry: None,
             extra_names: ExtraNames::default(),
             product: None,
             columns: IndexMap::new(),
@@ -121,15 +121,8 @@ impl Survey {
         let of_targets = self.targets.verdict(self.is_update);
         let is_asked = |name: &String| of_targets.as_ref().is_some_and(|(_, it)| it.column.as_ref() == Some(name));
         let others = self.columns.iter().filter(|((name, _), _)| !is_asked(name));
-        of_targets.iter().cloned().chain(others.filter_map(|((name, _), seen)| verdict(name, seen))).collect()
-    }
-
-    /// Names a column of plain words if the links get generated codes. `wiki, rota` can't be told from `red, blue`, and
-    /// a question would stop ordinary sheets.
-    pub(crate) fn remark(&self) -> Option<Message> {
-        let has_names = self.columns.values().any(|seen| seen.field.is_name());
-        let ((name, _), _) = self.columns.iter().find(|(_, seen)| !has_names && seen.doubt.has_plain_words())?;
-        Some(Hint::ChooseNames.after(format!("the links get generated codes; if the column `{name}` has their names")))
+        let first = of_targets.iter().cloned().chain(self.rivalry.clone().map(|refusal| (1, refusal)));
+        first.chain(others.filter_map(|((name, _), seen)| verdict(name, seen))).collect()
     }
 
     /// Sets the mapping for the following rows, and starts tracking its new columns.
@@ -138,10 +131,11 @@ impl Survey {
             return;
         }
         self.product = self.product.or(mapping.product);
-        let place = |(column @ Column { name, field }, is_decided): (&Column, &bool)| {
+        self.rivalry = self.rivalry.take().or_else(|| mapping.rivalry(self.is_update));
+        let place = |(column @ Column { name, field, is_chosen }, is_decided): (&Column, &bool)| {
             let key = (name.clone(), *field as u8);
             if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
-                let misfit = Misfit::watch(column, mapping).filter(|_| chosen(&self.choices, name).is_none());
+                let misfit = Misfit::watch(column, mapping).filter(|_| !is_chosen);
                 let seen = Seen::new(column, *is_decided, misfit);
                 self.columns.insert(key.clone(), seen);
             }
@@ -161,12 +155,10 @@ impl Survey {
         names: Option<&Names>,
         is_own: IsOwn<'_>,
     ) {
-        self.extra_names.examine(mapping, cells, &self.choices, is_own);
-        self.targets.examine(line, mapping, cells, &self.choices, is_own);
-        let is_vague = |at: &usize| {
-            let heading = &mapping.columns[*at].name;
-            is_any(heading, &["url", "link"]) && chosen(&self.choices, heading).is_none()
-        };
+        self.extra_names.examine(mapping, cells, is_own);
+        self.targets.examine(line, mapping, cells, is_own);
+        let is_vague =
+            |at: &usize| is_any(&mapping.columns[*at].name, &["url", "link"]) && !mapping.columns[*at].is_chosen;
         let target = mapping.find(Field::Url).filter(is_vague).and_then(|at| cells.get(at));
         let host = target.zip(names).and_then(|(target, names)| short_host(target.trim(), names));
         let target = mapping.find(Field::Url).and_then(|at| cells.get(at)).map_or("", |target| target.trim());

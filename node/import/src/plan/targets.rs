@@ -7,8 +7,8 @@ use stint_model::domain::target_url::{TargetUrl, around_query};
 
 use super::cells::is_placeholder;
 use super::columns::Mapping;
-use crate::address::{host_and_path, is_one_url};
-use crate::field::{Field, chosen, is_among, plain};
+use crate::address::{host_and_path, likely_target};
+use crate::field::{Field, is_among, plain};
 use crate::refusal::{Refusal, Remedy, quote};
 
 /// Tells whether a URL is a short URL of this server.
@@ -21,7 +21,7 @@ pub(super) struct Targets {
     has_any: bool,
     /// The column of targets, if it has a short URL of this server in a table without names.
     own_short_urls: Option<(u64, String)>,
-    /// The first column that has a URL which could be a target.
+    /// The column that most likely has the targets instead.
     other_urls: Option<(u64, String)>,
     /// The first column that has a target with its campaign.
     campaigns: Option<(u64, String)>,
@@ -34,15 +34,8 @@ pub(super) fn adds_campaign(url: &str, page: &str) -> bool {
 }
 
 impl Targets {
-    pub(super) fn examine(
-        &mut self,
-        line: u64,
-        mapping: &Mapping,
-        cells: &[Cow<'_, str>],
-        choices: &[(String, Field)],
-        is_own: IsOwn<'_>,
-    ) {
-        if choices.iter().any(|(_, field)| *field == Field::Url) {
+    pub(super) fn examine(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>], is_own: IsOwn<'_>) {
+        if mapping.has_chosen_target() {
             return;
         }
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !is_placeholder(it)).unwrap_or_default();
@@ -53,9 +46,7 @@ impl Targets {
         let is_free = |at: usize| {
             let column = &mapping.columns[at];
             !mapping.is_decided[at]
-                || column.field == Field::ShortUrl
-                    && is_among(&plain(&column.name), "url link")
-                    && chosen(choices, &column.name).is_none()
+                || column.field == Field::ShortUrl && is_among(&plain(&column.name), "url link") && !column.is_chosen
         };
         if self.campaigns.is_none() && mapping.product.is_none() && mapping.find(Field::Utm).is_none() {
             self.campaigns = columns.clone().find(|at| adds_campaign(cell(*at), target) && is_free(*at)).map(finding);
@@ -68,9 +59,12 @@ impl Targets {
         } else if mapping.names.is_empty() && self.own_short_urls.is_none() {
             self.own_short_urls = mapping.find(Field::Url).map(finding);
         }
-        if self.other_urls.is_none() {
-            let mut urls = columns.filter(|at| is_one_url(cell(*at)) && !is_own(cell(*at)));
-            self.other_urls = urls.find(|at| is_free(*at)).map(finding);
+        // The likeliest column can be empty in the first rows.
+        let is_found =
+            |at: &usize| self.other_urls.as_ref().is_some_and(|(_, name)| mapping.columns[*at].name == *name);
+        let later = columns.skip((0..mapping.columns.len()).find(is_found).map_or(0, |at| at + 1));
+        if let Some(at) = likely_target(later.map(|at| (at, cell(at))).filter(|(at, it)| is_free(*at) && !is_own(it))) {
+            self.other_urls = Some(finding(at));
         }
     }
 

@@ -24,8 +24,6 @@ pub(crate) const MAX_FORMER_CODES: usize = 10;
 pub(crate) const MAX_RESTORED_CODES: usize = 100;
 /// The most clicks with which a restored link can start. No real link has as many, and no total can overflow.
 pub const MAX_RESTORED_CLICKS: u64 = 1_000_000_000_000;
-/// The fields of the API that keep some visitors from a link's target.
-pub const PROTECTION: [&str; 6] = ["valid_from", "expires_at", "max_visits", "password", "disabled", "rules"];
 /// The [`Link::weight`] of a link without its texts. No link weighs less.
 pub const LEAST_WEIGHT: usize = 320;
 

@@ -152,7 +152,7 @@ impl Choices {
         let time_zone = given(&self.time_zone).map(|name| time_zone::find(&name)).transpose();
         let target = given(&self.target).map(|name| (name, Field::Url));
         domains.default = given(&self.domain).filter(|host| domains.first.as_ref() != Some(host));
-        if domains.default.as_ref().is_some_and(|host| !domains.open.contains(host)) {
+        if domains.default.as_ref().is_some_and(|host| !domains.takes_rows(host, !self.update.is_empty())) {
             return Err("Your team can’t make links on that domain. Choose another one below.".to_owned());
         }
         Ok(Options {

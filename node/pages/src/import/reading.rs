@@ -148,7 +148,8 @@ pub(super) fn advice(remedy: &Remedy) -> String {
 
 /// Notes for the user about data that the import changes or drops.
 pub(super) fn notes(summary: &Summary, layout: &Layout) -> Vec<String> {
-    let remarks = layout.remarks.iter().map(|remark| remark.worded(as_settings));
+    let random_codes = layout.random_codes(summary);
+    let remarks = random_codes.iter().chain(&layout.remarks).map(|remark| remark.worded(as_settings));
     let notes = remarks.chain(summary.routes()).chain(summary.notes(layout.unit, as_settings));
     notes.map(|note| sentence(&shown(&with_quotation_marks(&note)))).collect()
 }

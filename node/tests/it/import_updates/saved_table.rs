@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use stint_import::Field;
 
 use crate::import_products::import;
 use crate::support::short_domains::{GO, LINKS, register};
@@ -200,4 +201,29 @@ async fn a_row_whose_name_was_edited_neither_copies_its_link_nor_overwrites_anot
         }
     }
     assert_eq!(all_links(&node).await, before);
+}
+
+/// Headings for short URLs and targets. With one more column, some look like another product's export.
+const SHEETS: [&str; 4] = ["short_url,url", "Short link,Destination URL", "shortUrl,longUrl", "Bitlink,Target"];
+
+#[tokio::test]
+async fn no_column_with_other_names_makes_a_row_change_another_link() {
+    let mut dice = Dice(SEED);
+    let (node, mut total) = (with_links(&mut dice).await, 0);
+    let (headings, mut before) = (Field::headings().collect::<Vec<_>>(), all_links(&node).await);
+    for (round, heading) in headings.iter().enumerate() {
+        let second = ["slug", "keyword", "path", headings[dice.below(headings.len())]][dice.below(4)];
+        let short_url = before.keys().nth(dice.below(before.len())).unwrap().clone();
+        // `graz` is also the end of two other names.
+        let [one, two] = [0; 2].map(|_| NAMES[dice.below(2) * dice.below(NAMES.len())]);
+        let sheet = SHEETS[dice.below(SHEETS.len())];
+        let file = format!("{sheet},{heading},{second}\n{short_url},https://example.com/round/{round},{one},{two}\n");
+        let (_, stdout, stderr) = import(&node, &node.key, &file, &["--update"]).await;
+        let after = all_links(&node).await;
+        let old = before.insert(short_url.clone(), after[&short_url].clone()).unwrap();
+        assert_eq!(old["former_codes"], after[&short_url]["former_codes"], "{file}{stderr}{stdout}");
+        assert!(before == after, "another link has changed: {file}{stderr}{stdout}");
+        total += usize::from(old["url"] != after[&short_url]["url"]);
+    }
+    assert!(total > headings.len() / 3, "only {total} rows were applied");
 }

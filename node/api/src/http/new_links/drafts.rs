@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, stream};
 use stint_import::{Answer, Change, Record, Rejection};
+use stint_model::domain::link_field::LinkField;
 use stint_model::ports::trace::TraceContext;
 use stint_service::bulk::{self, Bulk, Draft, Row, RowLink};
 use stint_service::create::{Author, CreateRequest};
@@ -44,7 +45,7 @@ impl LinkDraft {
         let mut mode = RowMode::default();
         let request = parsed.and_then(|mut request| {
             mode = request.mode.take().map(ModeRequest::validate).transpose()?.unwrap_or_default();
-            request.keeps_target = mode.needs_link && mode.update.is_some_and(|fields| !fields.has("url"));
+            request.keeps_target = mode.needs_link && mode.update.is_some_and(|fields| !fields.has(LinkField::Url));
             Ok(request)
         });
         Self { api: Arc::clone(api), request: Box::new(request), mode }
@@ -125,7 +126,9 @@ pub(crate) async fn create_all(
 /// Roughly how many bytes the details take.
 fn weight(details: &UpdateDetails) -> usize {
     const PART: usize = 192;
-    PART + details.changes.iter().map(|it| PART + it.old.to_string().len() + it.new.to_string().len()).sum::<usize>()
+    let values = details.changes.iter().map(|it| it.old.to_string().len() + it.new.to_string().len());
+    let names = details.ignored_names.iter().map(|name| name.as_str().len());
+    PART + values.chain(names).map(|bytes| PART + bytes).sum::<usize>()
 }
 
 /// Creates the links of numbered rows from a file, whose memory is already charged. The results keep their order.
@@ -162,7 +165,8 @@ pub async fn create_rows(
 /// The result of a row that has a link.
 pub(crate) fn answer_with(api: &Api, RowLink { key, alias, domain, created, update }: RowLink) -> Answer {
     let Update { changed, was_deleted, kept, details } = update;
-    let UpdateDetails { changes: values, last_changed_at, last_changed_by } = details.map(|it| *it).unwrap_or_default();
+    let UpdateDetails { changes: values, last_changed_at, last_changed_by, ignored_names } =
+        details.map(|it| *it).unwrap_or_default();
     let names = |fields: FieldSet| fields.names().map(str::to_owned).collect();
     let code = api.code_of(key, alias.as_ref());
     Answer {
@@ -174,6 +178,7 @@ pub(crate) fn answer_with(api: &Api, RowLink { key, alias, domain, created, upda
             was_deleted,
             differences: values,
             kept: names(kept),
+            ignored_names: ignored_names.iter().map(ToString::to_string).collect(),
             last_changed_at: last_changed_at.map(|moment| moment.to_string()),
             last_changed_by,
         },

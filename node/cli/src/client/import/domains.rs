@@ -24,7 +24,7 @@ pub(super) struct Hosts {
 
 impl Hosts {
     /// Fetches the server's short domains. `chosen` is the value of `--domain`.
-    pub(super) async fn of_server(client: &ApiClient, chosen: Option<&str>) -> anyhow::Result<Self> {
+    pub(super) async fn of_server(client: &ApiClient, chosen: Option<&str>, is_update: bool) -> anyhow::Result<Self> {
         let Listed { first_host, public_url, domains: listed } = match (list(client).await, chosen) {
             (Ok(Some(listed)), _) => listed,
             (Ok(None), Some(_)) => bail!("{TOO_OLD}; leave out --domain"),
@@ -44,7 +44,7 @@ impl Hosts {
         }
         if let Some(host) = &domains.default {
             ensure!(
-                domains.open.contains(host),
+                domains.takes_rows(host, is_update),
                 "{host} is no short domain on which this API key can create links; see `stint domains list`"
             );
         }
@@ -73,7 +73,9 @@ impl Hosts {
         let is_asked = !new.is_empty();
         self.ask(client, new).await?;
         for row in rows {
-            if let Some(route) = row.routes.iter().find(|route| self.domains.closed.contains(&route.host)) {
+            // A row of an update stays on its closed domain, where it can change a link that exists.
+            let mut moved = row.routes.iter().filter(|route| route.to != route.host);
+            if let Some(route) = moved.find(|route| self.domains.closed.contains(&route.host)) {
                 row.link = Err(Refusal::closed_domain(&route.host));
             }
         }

@@ -15,8 +15,9 @@ pub(super) async fn settle(
     args: &ImportArgs,
     console: &mut Console<'_>,
 ) -> anyhow::Result<ImportArgs> {
-    let Preview { layout, doubts, suggested, .. } = preview;
-    let plan = layout.plan(suggested).into_iter().map(|line| printable(&line));
+    let Preview { layout, doubts, suggested, summary, .. } = preview;
+    let random_codes = layout.random_codes(summary).map(|warning| warning.to_string());
+    let plan = layout.plan(suggested).into_iter().chain(random_codes).map(|line| printable(&line));
     if args.dry_run {
         console.print_lines(plan)?;
     } else {

@@ -34,7 +34,11 @@ impl DryRun {
     ) -> anyhow::Result<Self> {
         let is_checked = match probe(client, args.update).await {
             Err(error) if args.update => return Err(error),
-            probed => probed.is_ok(),
+            Err(error) => {
+                console.note(printable(&format!("warning: the server wasn't asked about the rows: {error}")));
+                false
+            }
+            Ok(()) => true,
         };
         let (all, options) = (input.sample.open()?, Options { finds_duplicates: true, ..options.clone() });
         let (mut forecast, mut summary) = (Forecast::new(&options), Summary::unabridged());
@@ -122,12 +126,13 @@ impl DryRun {
 async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
     let mode = json!({ "dry_run": true, "update": update.then_some(["url"]) });
     let row = Record::from_iter([("url", json!("https://example.com/")), ("mode", mode)]);
+    let flag = if update { "--update" } else { "--dry-run" };
     match &request::create(client, "import-dry-run", &[&row]).await?[..] {
         [Answer { problem: Some(problem), .. }] if problem.status == 403 => {
-            bail!("--update isn't allowed: {}", problem.detail)
+            bail!("{flag} isn't allowed: {}", problem.detail)
         }
         [Answer { problem: Some(problem), .. }] if problem.field.as_deref() != Some("url") => {
-            bail!("the server is of a release without --update; upgrade it")
+            bail!("the server is of a release without {flag}; upgrade it")
         }
         _ => Ok(()),
     }

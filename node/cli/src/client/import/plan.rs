@@ -123,7 +123,7 @@ async fn hosts(
     if let Some(saved) = saved.filter(|_| !args.dry_run) {
         return Ok(saved.hosts.clone());
     }
-    match Hosts::of_server(client, args.domain.as_deref()).await {
+    match Hosts::of_server(client, args.domain.as_deref(), args.update).await {
         Err(error) if args.dry_run && args.domain.is_none() => {
             console.note(format_args!("warning: the short domains aren't known: {error}"));
             Ok(Hosts::default())

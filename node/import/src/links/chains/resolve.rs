@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use serde_json::Value;
-use stint_model::domain::link::{PROTECTION, max_former_codes};
+use stint_model::domain::link::max_former_codes;
+use stint_model::domain::link_field::{FieldKind, LinkField};
 use stint_model::domain::target_url::around_query;
 
 use super::search::{Budget, Pointer, Search};
@@ -45,12 +46,13 @@ fn has_more(own: &Record, other: &Record) -> bool {
         })
     };
     own.restored("clicks").is_some_and(|clicks| clicks != 0)
-        || ["title", "notes", "tags", "redirect_status", "social"].into_iter().any(differs)
+        || LinkField::of_kinds(&[FieldKind::Label, FieldKind::Presentation]).map(LinkField::name).any(differs)
 }
 
 fn is_protected(link: &Record) -> bool {
     let is_set = |value: &Value| !value.is_null() && value.as_array().is_none_or(|list| !list.is_empty());
-    PROTECTION.iter().filter_map(|field| link.get(field)).chain(link.restored("password_hash")).any(is_set)
+    let protection = LinkField::of_kinds(&[FieldKind::Protection]).filter_map(|field| link.get(field.name()));
+    protection.chain(link.restored("password_hash")).any(is_set)
 }
 
 /// Finds and resolves the rows that point at other rows. Reads the input from `open` up to twice.
@@ -172,6 +174,7 @@ impl Resolver<'_> {
         let (added, names) = (self.added.entry(link.line).or_default(), own.link_names().count());
         let fits = self.may_add_names
             && names > 0
+            && !(own.must_be_new() || other.must_be_new())
             && (is_protected(other) || !has_more(own, other))
             && (own.get("forward_path") != Some(&Value::Bool(true))
                 || own.get("forward_path") == other.get("forward_path"))

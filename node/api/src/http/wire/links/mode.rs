@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use stint_model::domain::alias::{Alias, compose};
+use stint_model::domain::link::max_former_codes;
+use stint_model::domain::link_field::LinkField;
 use stint_service::links::{FieldSet, RowMode};
 use utoipa::ToSchema;
 
@@ -17,6 +20,14 @@ pub(crate) struct ModeRequest {
     /// days. A listed field that the row lacks is removed, except `password`, `disabled` and `other_names`. This needs
     /// the scope `links:write`.
     update: Option<Vec<String>>,
+    /// The names by which an update finds its link, in place of `alias`. The first one that exists decides. With an
+    /// empty list, the row can only create a link.
+    #[schema(max_items = 100)]
+    find_by: Option<Vec<String>>,
+    /// Which of the row's further names an existing link may get. By default all, but never `restore.drawn_code`. A new
+    /// link gets all names.
+    #[schema(max_items = 100)]
+    add_names: Option<Vec<String>>,
     /// A field that has this value now keeps it, even if `update` lists the field. For example, `{"tags": ["a|b"]}`.
     #[schema(value_type = Option<Object>)]
     keep_if: Option<BTreeMap<String, Value>>,
@@ -32,10 +43,12 @@ pub(crate) struct ModeRequest {
 impl ModeRequest {
     pub(crate) fn validate(self) -> Result<RowMode, Problem> {
         let keep_if = self.keep_if.unwrap_or_default();
-        check_names("mode.update", self.update.iter().flatten())?;
-        check_names("mode.keep_if", keep_if.keys())?;
+        let update = self.update.map(|names| fields("mode.update", names.iter())).transpose()?;
+        fields("mode.keep_if", keep_if.keys())?;
         Ok(RowMode {
-            update: self.update.map(|names| names.iter().map(String::as_str).collect()),
+            update,
+            find_by: self.find_by.map(|names| aliases("mode.find_by", &names)).transpose()?,
+            add_names: self.add_names.map(|names| aliases("mode.add_names", &names)).transpose()?,
             keep_if,
             needs_link: self.needs_link == Some(true),
             needs_password: self.needs_password == Some(true),
@@ -44,9 +57,18 @@ impl ModeRequest {
     }
 }
 
-fn check_names<'a>(field: &str, mut names: impl Iterator<Item = &'a String>) -> Result<(), Problem> {
-    if names.all(|name| FieldSet::NAMES.contains(&name.as_str())) {
-        return Ok(());
+fn fields<'a>(field: &str, names: impl Iterator<Item = &'a String>) -> Result<FieldSet, Problem> {
+    names.map(|name| LinkField::named(name)).collect::<Option<_>>().ok_or_else(|| {
+        let known: Vec<_> = LinkField::all().map(LinkField::name).collect();
+        Problem::field(ProblemKind::InvalidField, field, format!("use any of {}", known.join(", ")))
+    })
+}
+
+/// These names are only compared and looked up, so an impossible one simply matches nothing.
+fn aliases(field: &str, names: &[String]) -> Result<Vec<Alias>, Problem> {
+    let most = max_former_codes(true);
+    if names.len() > most {
+        return Err(Problem::field(ProblemKind::InvalidField, field, format!("use at most {most} names")));
     }
-    Err(Problem::field(ProblemKind::InvalidField, field, format!("use any of {}", FieldSet::NAMES.join(", "))))
+    Ok(names.iter().map(|name| Alias::from_stored(compose(name).into_owned())).collect())
 }

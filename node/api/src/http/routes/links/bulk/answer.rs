@@ -47,7 +47,7 @@ pub(crate) struct BulkResult {
     /// True if an update has brought a deleted link back.
     #[serde(skip_serializing_if = "Option::is_none")]
     was_deleted: Option<bool>,
-    /// The old and new values of an update. Left out once those of the request take 8 MiB. This and the next three
+    /// The old and new values of an update. Left out once those of the request take 8 MiB. This and the next four
     /// fields need the scope `links:read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     differences: Option<Vec<LinkFieldChange>>,
@@ -61,6 +61,9 @@ pub(crate) struct BulkResult {
     /// The protection that the link keeps although the row lacks it, such as `password`, and `other_names`.
     #[serde(skip_serializing_if = "Option::is_none")]
     kept: Option<Vec<String>>,
+    /// The row's names that the link lacks and doesn't get, such as `128.0` for the link `128`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ignored_names: Option<Vec<String>>,
     /// Why no link was created. If there is also a `code`, the link was updated, but didn't get the row's new names.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<ProblemBody>,
@@ -134,7 +137,8 @@ impl BulkResult {
     }
 
     fn of_link(index: usize, Answer { status, code, short_url, change, problem: _ }: Answer) -> Self {
-        let Change { changed, was_deleted, differences, kept, last_changed_at, last_changed_by } = change;
+        let Change { changed, was_deleted, differences, kept, ignored_names, last_changed_at, last_changed_by } =
+            change;
         Self {
             index,
             status,
@@ -146,6 +150,7 @@ impl BulkResult {
             last_changed_at,
             last_changed_by,
             kept: unless_empty(kept),
+            ignored_names: unless_empty(ignored_names),
             problem: None,
         }
     }
