@@ -121,7 +121,7 @@ fn differences(output: &str) -> Vec<&str> {
     report.lines().filter(|line| line.starts_with("  ") || line.starts_with("links: ") || is_link(line)).collect()
 }
 
-async fn start(settings: &[(&str, &str)]) -> TestNode {
+async fn start(settings: &[(&'static str, &str)]) -> TestNode {
     let node = TestNode::start_with(&[&[("http.public_url", "https://sho.rt")], settings].concat()).await;
     register(&node.client(), "go.test", &json!({})).await;
     add_host(&node.client(), "go.test", "www.go.test", None).await;
@@ -189,7 +189,7 @@ async fn each_row_means_one_link() {
 async fn a_link_on_a_closed_domain_can_be_changed_but_none_is_created() {
     let node = start(&[]).await;
     node.client().create(&json!({ "url": SITE, "alias": "flyer", "domain": "go.test" })).await;
-    assert_eq!(node.client().put("/api/v1/domains/go.test", &json!({ "closed": true })).await.status, 200);
+    register(&node.client(), "go.test", &json!({ "closed": true })).await;
     let case = "
 $ --update
 | short_url,url

@@ -101,10 +101,11 @@ async fn an_owner_previews_an_export_on_one_node_and_imports_it_once_on_another(
     assert_eq!(first.links().await, 0);
 
     let (done, again) = tokio::join!(second.confirm(&preview, &[]), first.confirm(&preview, &[]));
+    let (done, again) = if done.text().contains("No new links") { (again, done) } else { (done, again) };
     says(&done, 200, "Imported 4 links");
     // Each of these nodes has its own address in its short URLs.
     let on_any_node = |page| results(page).replace(&fleet.nodes[0].base, &fleet.nodes[1].base);
-    assert_eq!((on_any_node(&again), first.links().await), (results(&done), 4));
+    assert_eq!((on_any_node(&again).replace("existed", "created"), first.links().await), (on_any_node(&done), 4));
     for (name, path) in [("menu", "menu"), ("3xAb1Cd", "menu"), ("spring-sale", "sale"), ("3xAb2Ef", "sale")] {
         assert_eq!(second.client.location(name).await, format!("https://example.com/{path}"));
     }
@@ -202,8 +203,8 @@ async fn the_preview_says_where_each_host_goes_and_every_name_works_there() {
     for part in ["go.test/menu", "1 link of bit.ly goes to rest.test", "create links on theirs.test"] {
         assert!(preview.text().contains(part), "{part}: {}", preview.text());
     }
-    for _ in 0..2 {
-        assert!(person.confirm(&preview, &[("domain", "rest.test")]).await.text().contains("Imported 1 link"));
+    for heading in ["Imported 1 link", "No new links"] {
+        says(&person.confirm(&preview, &[("domain", "rest.test")]).await, 200, heading);
         assert_eq!(person.links().await, 2);
     }
     for (host, path) in [("go.test", "/menu"), ("rest.test", "/3xAb1Cd")] {

@@ -223,7 +223,7 @@ async fn the_site_has_the_configured_name_colour_and_logo() {
     let node = TestNode::start_with(&settings).await;
     let browser = Browser::new(&node.client());
     let page = browser.open("/").await;
-    assert!(page.text().contains("Short &#38; Sweet</a>"), "{page:?}");
+    assert!(page.text().contains("Short &#38; Sweet</bdi></a>"), "{page:?}");
     let mut texts = Vec::new();
     for file in addresses(&page).iter().filter(|address| address.starts_with("/static/")) {
         let served = browser.open(file).await;

@@ -95,8 +95,9 @@ impl Forecast {
                     outcome.result.iter_mut().for_each(|made| made.is_new = false);
                     outcome.effects.iter_mut().for_each(Effect::follow_earlier_row);
                 }
-                Err(cause) if is_new && row.pointer.is_none() && !row.shares_link => {
-                    outcome = conflict(row, cause).into()
+                // An update creates no link that would lack one of its names.
+                Err(cause) if is_new && row.is_update && row.pointer.is_none() && !row.shares_link => {
+                    outcome = Refusal::new(409, "alias-taken", cause).into();
                 }
                 Err(cause) => outcome.result = Err(conflict(row, cause)),
             }

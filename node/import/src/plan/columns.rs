@@ -166,9 +166,11 @@ impl Mapping {
             }
         }
         let mut aliases: Vec<_> = self.columns.iter().filter(|column| column.field == Field::Alias).collect();
-        aliases.sort_by_cached_key(|column| is_among(&plain(&column.name), "code keyword"));
+        // Such a column can have vouchers, or words for advertising.
+        let is_vague = |column: &&Column| is_among(&plain(&column.name), "code keyword");
+        aliases.sort_by_cached_key(is_vague);
         let is_open = is_update && self.find(Field::ShortUrl).is_none() && aliases.iter().all(|it| !it.is_chosen);
-        let other = quote(&aliases.get(1).filter(|_| is_open)?.name);
+        let other = quote(&aliases.get(1..)?.last().filter(|last| is_open && is_vague(last))?.name);
         ask(aliases[0], format!("either it or {other} says which link a row changes"), &[Field::Alias])
     }
 

@@ -95,7 +95,7 @@ impl ManageLinks {
         names
     }
 
-    fn shown_name(&self, link: &Link) -> Alias {
+    pub(super) fn shown_name(&self, link: &Link) -> Alias {
         link.alias.clone().unwrap_or_else(|| self.code(link.key))
     }
 

@@ -79,10 +79,6 @@ impl ManageLinks {
         Ok(())
     }
 
-    pub(super) fn shown_name(&self, link: &Link) -> Alias {
-        link.alias.clone().unwrap_or_else(|| self.code(link.key))
-    }
-
     /// The row's names that the link lacks: those that it gets, and those that are ignored.
     pub(super) fn new_names(&self, link: &Link, row: &CreateRequest, mode: &RowMode) -> (Vec<Alias>, Vec<Alias>) {
         let (names, takes_names) = (row.names(), mode.update.unwrap_or_default().has(LinkField::OtherNames));

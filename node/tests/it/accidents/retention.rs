@@ -72,7 +72,7 @@ async fn a_command_deletes_nothing_and_a_move_keeps_the_retention() {
     assert!(run(&export, &[("STINT_CLICKS__KEEP_DAYS", "30")]).await.status.success());
     assert_eq!(oldest().await, "4000 4000");
 
-    site.moved(&[]).await;
+    site.moved(&[("STINT_IDS__SOURCE", "postgres")]).await;
     let _node = site.serve(&[("STINT_IDS__SOURCE", "postgres")]).await;
     eventually("the fleet's cleanup", || async { site.in_postgres(OLDEST) == "1500 300" }).await;
 }

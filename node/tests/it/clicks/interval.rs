@@ -40,5 +40,5 @@ async fn a_reset_discards_the_waiting_clicks_and_a_stop_counts_the_later_ones() 
     assert_eq!(client.delete(&statistics).await.status, 204);
     in_parallel(1, 0..2, |_| client.location(&code)).await;
     let node = node.restart_with(&settings).await;
-    assert_eq!(node.client().get(&statistics).await.json()["people"], 2);
+    assert_eq!(node.client().get(&statistics).await.json()["clicks"], 2);
 }
