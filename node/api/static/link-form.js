@@ -1,21 +1,19 @@
 // Optional enhancements of the form of a link.
 //
-//   <form data-unsaved="question">   once it is edited, asks before the page is left or another form is sent
+//   <form data-unsaved="question">   while it has edits, asks before the page is left or another form is sent
 //   <form data-edited>               has such edits from the start, because the server has refused them
 //   <input id="tags" list="name">    suggests the list's tags after each comma too
 
 const linkForm = document.querySelector("form[data-unsaved]");
 if (linkForm instanceof HTMLFormElement) {
-  let isEdited = linkForm.hasAttribute("data-edited");
-  linkForm.addEventListener("input", () => {
-    isEdited = true;
-  });
+  const values = () => JSON.stringify([...new FormData(linkForm)]);
+  let saved = linkForm.hasAttribute("data-edited") ? "" : values();
   document.addEventListener("submit", (event) => {
-    if (isEdited && event.target !== linkForm && !confirm(linkForm.dataset.unsaved)) event.preventDefault();
-    else isEdited = false;
+    if (values() !== saved && event.target !== linkForm && !confirm(linkForm.dataset.unsaved)) event.preventDefault();
+    else saved = values();
   });
   addEventListener("beforeunload", (event) => {
-    if (isEdited) event.preventDefault();
+    if (values() !== saved) event.preventDefault();
   });
 }
 

@@ -119,7 +119,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(refusal);
     }
     let mut home = Home::new(&api, session.as_ref(), parse_fields(&fields)?, &zone);
-    home.editor.is_unsaved = true;
+    home.editor.is_unsaved = !home.editor.form.url.is_empty();
     home.is_separate = !submission.separate.is_empty();
     home.editor.has_password = !submission.needs_password.is_empty();
     if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {

@@ -82,6 +82,10 @@ async fn send(
 }
 
 impl ReportPage {
+    fn may_be_mistyped(&self) -> bool {
+        self.problem.as_ref().is_some_and(|problem| problem.kind() == ProblemKind::LinkNotFound)
+    }
+
     /// The error message for this input, if it is invalid.
     fn error_in(&self, field: &str) -> Option<&Sentence> {
         let problem = self.problem.as_ref().filter(|problem| problem.invalid_field().unwrap_or("link") == field)?;

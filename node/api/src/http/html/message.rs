@@ -22,6 +22,8 @@ use crate::problem::PageData;
 
 /// The longest address that a page repeats, in characters.
 const LONGEST_ADDRESS: usize = 100;
+/// For up to this many seconds, a page only asks the visitor to wait a little.
+const SHORT_WAIT: u64 = 10;
 
 #[derive(Template)]
 #[template(path = "preview.html")]
@@ -140,7 +142,12 @@ fn before_redirect(mut response: Response) -> Response {
 /// Explains a problem to a visitor who has opened the short link `address`, or has reported a link.
 pub(crate) fn for_visitor(visitor: &Visitor<'_>, problem: &Problem, request_id: &str, address: &Uri) -> Response {
     let (kind, layout, texts) = (problem.kind(), visitor.layout(), visitor.texts);
-    let try_later = || Text::Plain(texts.try_later.to_string());
+    let try_later = || {
+        Text::Plain(match problem.retry_after().filter(|seconds| *seconds > SHORT_WAIT) {
+            Some(seconds) => format!("{}{}{}", texts.try_in.before(), seconds.div_ceil(60), texts.try_in.after()),
+            None => texts.try_later.to_string(),
+        })
+    };
     let words = match kind {
         ProblemKind::PasswordNeeded | ProblemKind::PasswordWrong => {
             let origin = if let Some(PageData::Origin(origin)) = problem.page_data() { Some(&**origin) } else { None };

@@ -55,6 +55,7 @@ pub struct Texts {
     pub missing_make: Sentence,
     pub limited_title: Sentence,
     pub unavailable_title: Sentence,
+    pub try_in: Sentence,
     pub try_later: Sentence,
     pub front_title: Sentence,
     pub front_text: Sentence,
