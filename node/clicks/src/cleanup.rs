@@ -80,7 +80,7 @@ impl OldClicks {
         if before > Some(days) {
             tracing::warn!(setting, before, days, "the retention was lowered: deleting older statistics");
         } else {
-            tracing::info!(setting, before, days, "the retention was set: older statistics are deleted");
+            tracing::info!(setting, before, days, "the retention was set: statistics are kept for this many days");
         }
         Ok(())
     }

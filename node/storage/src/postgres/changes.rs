@@ -16,10 +16,11 @@ const READ: &str = "
     ORDER BY seq";
 
 /// Inserts a placeholder entry if the table `changes` is empty. The entry changes nothing, because no link has
-/// version 0. The lock waits for changes in progress, so that none of them appears later with a lower number.
+/// version 0. The lock waits for changes in progress, so that none of them appears later with a lower number. The
+/// key is random, so that a node can tell this entry from the one before a truncation.
 const BEGIN: &str = "
     LOCK TABLE changes IN SHARE ROW EXCLUSIVE MODE;
-    INSERT INTO changes (key, version) SELECT 1, 0 WHERE NOT EXISTS (SELECT FROM changes)";
+    INSERT INTO changes (key, version) SELECT 1 + floor(random() * 1e9), 0 WHERE NOT EXISTS (SELECT FROM changes)";
 
 /// Deletes old rows of `changes`. Finds the highest sequence number up to which all entries are over an hour old, and
 /// deletes the entries before it. The numbers are not strictly in the order of time. If a higher number were deleted

@@ -88,6 +88,7 @@ fn explain_migration(server: &str, source: sqlx::Error) -> SchemaError {
         _ if message.contains("gin_trgm_ops") => "grant the role USAGE on the schema of the extension pg_trgm",
         _ if message.contains("statement pooling mode") => "set pool_mode = session for this database in pgbouncer.ini",
         Some("3F000") => "create the first schema of the role's search_path, and grant the role USAGE and CREATE on it",
+        Some("42P07") => "if a restore was interrupted, restore the dump again; otherwise give Stint its own schema",
         Some("42501") => "run `stint migrate` as the owner of the tables, who needs CREATE on their schema",
         _ => return SchemaError::Failed { server, operation, source: source.into() },
     };

@@ -12,7 +12,7 @@ use sqlx::{Executor as _, FromRow as _};
 use stint_model::domain::warning::Warning;
 
 pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere};
-pub(super) use self::completeness::incomplete;
+pub(super) use self::completeness::{incomplete, stops_nodes};
 use super::connection::code;
 use super::refusal::is_permanent;
 use crate::migrations;

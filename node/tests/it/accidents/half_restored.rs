@@ -17,10 +17,14 @@ async fn an_interrupted_restore_is_named_and_the_manual_completes_it() {
     let environment = [("PGHOST", "127.0.0.1"), ("PGPORT", &port), ("PGUSER", "postgres")];
     let run = async |commands: &str| shell(commands, fleet.allocators.dir.path(), &environment).await;
     run("pg_dump -Fc -f stint.dump stint && dropdb --force stint && createdb stint &&
-         pg_restore -d stint --section=pre-data --section=data stint.dump")
+         pg_restore -d stint --section=pre-data stint.dump")
     .await;
+    assert_says(&String::from_utf8_lossy(&stint("migrate", &url, &[]).await.stderr), &["restore the dump again"]);
+    run("pg_restore -d stint --section=data stint.dump").await;
+    assert!(!doctor(&fleet).await.contains("Redirects Works"));
     for said in [migrate(&url, &[]).await, doctor(&fleet).await] {
         assert_says(&said, &["16 triggers", "links.queue_new_links", "aliases_pkey", "restore the dump again"]);
+        assert_says(&said, &["no node can start", "9 foreign keys", "api_keys.made_by"]);
     }
 
     run("pg_restore -l stint.dump | grep -E ' (INDEX|CONSTRAINT) ' >list && pg_restore -d stint -L list stint.dump")
@@ -49,4 +53,6 @@ async fn disabled_triggers_and_invalid_indexes_have_a_cure_and_an_operators_own_
     assert_says(&doctor(&fleet).await, &[found]);
     sql(&fleet, migrate(&fleet.database_url(), &[]).await.split('`').nth(1).unwrap());
     assert_eq!(migrate(&fleet.database_url(), &[]).await, "");
+    sql(&fleet, "ALTER DATABASE stint SET session_replication_role = replica");
+    assert_says(&doctor(&fleet).await, &["turns all triggers off"]);
 }

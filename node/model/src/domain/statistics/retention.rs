@@ -34,9 +34,9 @@ impl Retention {
         let is_far_older = |oldest| oldest < today.back(self.days).back(MAX_OVERDUE_DAYS);
         match stored.remembered {
             _ if self.is_explicit => Some(self.days),
-            Some(remembered) => Some(remembered.max(self.days)),
-            None if stored.oldest.is_some_and(is_far_older) => None,
-            None => Some(self.days),
+            Some(remembered) if remembered > self.days => Some(remembered),
+            _ if stored.oldest.is_some_and(is_far_older) => None,
+            _ => Some(self.days),
         }
     }
 }
@@ -51,8 +51,11 @@ mod tests {
             let stored = StoredRetention { remembered, oldest: Some(Day(20_000).back(age)) };
             Retention { days: 750, is_explicit }.days_to_keep(stored, Day(20_000))
         };
-        assert_eq!([kept(false, Some(3650), 0), kept(false, Some(30), 1000)], [Some(3650), Some(750)]);
-        assert_eq!([kept(false, None, 780), kept(false, None, 781)], [Some(750), None]);
+        assert_eq!([kept(false, Some(3650), 0), kept(false, Some(30), 780)], [Some(3650), Some(750)]);
+        assert_eq!(
+            [kept(false, None, 780), kept(false, None, 781), kept(false, Some(30), 781)],
+            [Some(750), None, None]
+        );
         assert_eq!([kept(true, Some(3650), 1000), kept(true, None, 1000)], [Some(750); 2]);
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the triggers and indexes that the applied migrations have created, but that are missing or don't work.
+//! Finds the triggers, indexes and foreign keys of the applied migrations that are missing or don't work.
 //!
 //! `pg_restore` creates them last. If it is interrupted, the database has all tables and the right version.
 
@@ -12,15 +12,25 @@ use super::newest_known;
 use crate::migrations;
 use crate::postgres::connection::fetch_unless_locked;
 
-/// How many triggers, and how many indexes, a warning names.
+/// How many objects of each kind a warning names.
 const MAX_NAMED: usize = 20;
+/// Without this index, a node can't record the primary's timeline, and so doesn't use it.
+const VITAL: &str = "settings_pkey";
+const NO_START: &str = "no node can start";
 
-/// A trigger or an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, sqlx::Type)]
+#[repr(i32)]
+enum Kind {
+    Trigger = 1,
+    Index = 2,
+    ForeignKey = 3,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Object {
-    is_trigger: bool,
+    kind: Kind,
     table: String,
-    /// A primary key is always `TABLE_pkey` here, even if a tool has renamed it.
+    /// A primary key is always `TABLE_pkey` here, even if a tool has renamed it. A foreign key has its column's name.
     name: String,
 }
 
@@ -38,16 +48,21 @@ static EXPECTED: LazyLock<BTreeMap<Object, i64>> = LazyLock::new(|| {
 
 /// Understands only the statements that the migrations use. A test compares the result with a real database.
 fn created_by(statement: &str) -> Vec<Object> {
-    let object = |is_trigger, table: &str, name: &str| Object { is_trigger, table: table.into(), name: name.into() };
+    let object = |kind, table: &str, name: &str| Object { kind, table: table.into(), name: name.into() };
+    let references = statement.lines().filter_map(referring_column);
     match statement.split_whitespace().filter(|word| *word != "UNIQUE").collect::<Vec<_>>()[..] {
         ["CREATE", kind @ ("INDEX" | "TRIGGER"), name, ref rest @ ..] => {
             let table = rest.iter().skip_while(|word| **word != "ON").nth(1);
-            Vec::from_iter(table.map(|table| object(kind == "TRIGGER", table, name)))
+            Vec::from_iter(
+                table.map(|table| object(if kind == "INDEX" { Kind::Index } else { Kind::Trigger }, table, name)),
+            )
         }
         ["CREATE", "TABLE", table, ..] => {
             let unique = statement.lines().filter_map(unique_columns).map(|columns| format!("{table}_{columns}_key"));
-            unique.chain([format!("{table}_pkey")]).map(|name| object(false, table, &name)).collect()
+            let indexes = unique.chain([format!("{table}_pkey")]).map(|name| object(Kind::Index, table, &name));
+            indexes.chain(references.map(|column| object(Kind::ForeignKey, table, column))).collect()
         }
+        ["ALTER", "TABLE", table, ..] => references.map(|column| object(Kind::ForeignKey, table, column)).collect(),
         _ => Vec::new(),
     }
 }
@@ -56,6 +71,16 @@ fn created_by(statement: &str) -> Vec<Object> {
 fn unique_columns(line: &str) -> Option<String> {
     let (column, list) = line.split_once("UNIQUE")?;
     Some(column.split_whitespace().next().unwrap_or_else(|| list.trim_matches([' ', '(', ')', ','])).replace(", ", "_"))
+}
+
+/// `a` for the line `a bigint REFERENCES b`, also after `ADD COLUMN`.
+fn referring_column(line: &str) -> Option<&str> {
+    line.split_once("REFERENCES")?.0.rsplit("COLUMN").next()?.split_whitespace().next()
+}
+
+/// Whether this warning of [`incomplete`] makes the database unusable.
+pub(in crate::postgres) fn stops_nodes(warning: &Warning) -> bool {
+    warning.problem.starts_with(NO_START)
 }
 
 /// Warnings with their cures. Other triggers and indexes than Stint's are ignored. Fails with
@@ -68,8 +93,9 @@ pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sq
     let (broken, missing): (Vec<_>, Vec<_>) = faulty.partition(|object| found.contains_key(object));
     let mut warnings = Vec::new();
     if !missing.is_empty() {
+        let effect = if missing.iter().any(|it| it.name == VITAL) { NO_START } else { "some features will fail" };
         warnings.push(Warning::new(
-            format!("some features will fail, because the database lacks {}", describe(&missing, ["", ""])),
+            format!("{effect}, because the database lacks {}", describe(&missing, [""; 3])),
             "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
              restore\" in docs/running/backup.md",
         ));
@@ -77,46 +103,60 @@ pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sq
     if !broken.is_empty() {
         let cures: Vec<_> = broken.iter().map(|object| object.repair()).collect();
         warnings.push(Warning::new(
-            format!("some features will fail, because the database has {}", describe(&broken, ["disabled ", "invalid "])),
+            format!("some features will fail, because the database has {}", describe(&broken, ["disabled ", "invalid ", ""])),
             format!(
                 "run `{}` as the owner of the tables, then see \"After an interrupted restore\" in docs/running/backup.md",
                 cures.join(" ")
             ),
         ));
     }
+    let as_replica = "SELECT 1 WHERE current_setting('session_replication_role') = 'replica'";
+    if !fetch_unless_locked(connection, as_replica).await?.is_empty() {
+        warnings.push(Warning::new(
+            "some features will fail, because session_replication_role = replica turns all triggers off",
+            "reset that parameter for Stint's role and database, and restart the nodes",
+        ));
+    }
     Ok(warnings)
 }
 
-/// The schema's version, and whether each trigger and index of Stint's tables works.
+/// The schema's version, and whether each object of Stint's tables works.
 async fn read(connection: &mut PgConnection) -> sqlx::Result<(i64, BTreeMap<Object, bool>)> {
     let tables: BTreeSet<_> = EXPECTED.keys().map(|object| &*object.table).collect();
     let query = format!(
-        "SELECT (SELECT coalesce(max(version), 0) FROM _sqlx_migrations), is_trigger, of_table, name, works
+        "SELECT (SELECT coalesce(max(version), 0) FROM _sqlx_migrations), kind, of_table, name, works
          FROM unnest('{{{}}}'::text[]) AS of_table LEFT JOIN LATERAL (
-             SELECT true, tgname::text, tgenabled IN ('O', 'A') FROM pg_trigger
+             SELECT 1, tgname::text, tgenabled IN ('O', 'A') FROM pg_trigger
              WHERE tgrelid = to_regclass(of_table) AND NOT tgisinternal
              UNION ALL
-             SELECT false, CASE WHEN indisprimary THEN of_table || '_pkey' ELSE relname::text END, indisvalid
+             SELECT 2, CASE WHEN indisprimary THEN of_table || '_pkey' ELSE relname::text END, indisvalid
              FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass(of_table)
-         ) AS objects (is_trigger, name, works) ON true",
+             UNION ALL
+             SELECT 3, attname::text, true FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid
+             WHERE contype = 'f' AND attnum = conkey[1] AND conrelid = to_regclass(of_table)
+         ) AS objects (kind, name, works) ON true",
         Vec::from_iter(tables).join(",")
     );
     let (mut version, mut found) = (0, BTreeMap::new());
     for row in fetch_unless_locked(connection, &query).await? {
-        let row = <(i64, Option<bool>, String, Option<String>, Option<bool>)>::from_row(&row)?;
+        let row = <(i64, Option<Kind>, String, Option<String>, Option<bool>)>::from_row(&row)?;
         version = row.0;
-        if let (_, Some(is_trigger), table, Some(name), Some(works)) = row {
-            found.insert(Object { is_trigger, table, name }, works);
+        if let (_, Some(kind), table, Some(name), Some(works)) = row {
+            found.insert(Object { kind, table, name }, works);
         }
     }
     Ok((version, found))
 }
 
 /// For example, "1 disabled trigger (links.a) and 2 invalid indexes (b, c)".
-fn describe(objects: &[&Object], adjectives: [&str; 2]) -> String {
-    let kinds = [(true, "trigger", "triggers"), (false, "index", "indexes")].into_iter().zip(adjectives);
-    let lists = kinds.filter_map(|((is_trigger, one, many), adjective)| {
-        let mut names: Vec<_> = objects.iter().filter(|it| it.is_trigger == is_trigger).map(|it| it.label()).collect();
+fn describe(objects: &[&Object], adjectives: [&str; 3]) -> String {
+    let kinds = [
+        (Kind::Trigger, "trigger", "triggers"),
+        (Kind::Index, "index", "indexes"),
+        (Kind::ForeignKey, "foreign key", "foreign keys"),
+    ];
+    let lists = kinds.into_iter().zip(adjectives).filter_map(|((kind, one, many), adjective)| {
+        let mut names: Vec<_> = objects.iter().filter(|it| it.kind == kind).map(|it| it.label()).collect();
         let count = names.len();
         if count > MAX_NAMED {
             names.splice(MAX_NAMED.., ["…".to_owned()]);
@@ -129,12 +169,12 @@ fn describe(objects: &[&Object], adjectives: [&str; 2]) -> String {
 
 impl Object {
     fn label(&self) -> String {
-        if self.is_trigger { format!("{}.{}", self.table, self.name) } else { self.name.clone() }
+        if self.kind == Kind::Index { self.name.clone() } else { format!("{}.{}", self.table, self.name) }
     }
 
     fn repair(&self) -> String {
-        let Self { is_trigger, table, name } = self;
-        if *is_trigger {
+        let Self { kind, table, name } = self;
+        if *kind == Kind::Trigger {
             format!("ALTER TABLE {table} ENABLE TRIGGER {name};")
         } else {
             format!("REINDEX INDEX {name};")

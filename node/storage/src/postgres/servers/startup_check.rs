@@ -13,7 +13,7 @@ use super::probe::{self, Probe};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use crate::postgres::connection::{code, is_pooler_error};
-use crate::postgres::schema::{exposure, incomplete, lacking, narrow_encoding};
+use crate::postgres::schema::{exposure, incomplete, lacking, narrow_encoding, stops_nodes};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
                              with max_prepared_statements above 0, or the server's own port";
@@ -75,6 +75,9 @@ async fn check_tables(
     if server.may_be_primary {
         warnings.extend(lacking(connection).await);
         warnings.extend(incomplete(connection).await.unwrap_or_default());
+        if let Some(Warning { problem, remedy }) = warnings.iter().find(|warning| stops_nodes(warning)) {
+            return Err(ProbeError::refused(&server.name, problem, remedy));
+        }
         warnings.extend(narrow_encoding(connection, &server.notes.database).await);
     }
     if is_pooled {
