@@ -54,9 +54,11 @@ pub(super) enum Source {
     OwnUrl,
     /// A short URL on another host.
     OtherUrl,
-    /// A short URL without a host, or a column such as `slug` in a table without short URLs.
+    /// A short URL without a host.
     Path,
-    /// A column such as `keyword` in a table with short URLs. This source and the following ones never find a link.
+    /// A column such as `slug`.
+    Alias,
+    /// A vague column, such as `keyword`, beside a clear one. This source and the following ones never find a link.
     Beside,
     FurtherNames,
     DrawnCode,

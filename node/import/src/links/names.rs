@@ -11,7 +11,7 @@ use super::options::{Folder, Options};
 use crate::address::{decode, host_and_path, host_in};
 use crate::field::{Field, plain};
 use crate::plan::cells::{is_placeholder, list};
-use crate::plan::columns::Mapping;
+use crate::plan::columns::{Column, Mapping};
 use crate::plan::products::Product;
 use crate::refusal::{Refusal, Remedy, quote};
 
@@ -92,7 +92,7 @@ impl NameReader {
                     printed.push((host.clone(), url.path.to_string()));
                     notes.extend((url.own_name.is_none() && options.domains.has(host)).then_some(Note::OutsideBase));
                 }
-                let mut source = source(column.field, url.as_ref(), mapping);
+                let mut source = source(column, url.as_ref(), mapping);
                 let whole = url.and_then(|url| url.own_name).filter(|_| options.folder.is_none());
                 for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
                     if !names.iter().any(|it| it.name == name && it.host == host && it.source == source) {
@@ -120,10 +120,12 @@ impl NameReader {
         let same: Vec<String> =
             known.iter().map(|known| &known.name).filter(|name| ends_with_name(&url.path, name)).cloned().collect();
         let (product, is_saved_table) = (mapping.product, mapping.product == Some(Product::Stint));
-        // In an update and in Stint's own table, a short URL of this server means its whole path. Only another
-        // shortener's export shows which part of the path was that shortener's folder.
+        // In an update, in Stint's own table and beside a slug, a short URL of this server means its whole path. Only
+        // another shortener's export shows which part of the path was that shortener's folder.
         let is_folder_known = mapping.may_have_folder && (product == Some(Product::Yourls) || !same.is_empty());
-        let is_exact = (options.update || is_saved_table) && options.folder.is_none() && !is_folder_known;
+        let is_beside_slug = options.may_restore && !same.is_empty() && check_on(None, &url.path).is_ok();
+        let is_exact =
+            (options.update || is_saved_table || is_beside_slug) && options.folder.is_none() && !is_folder_known;
         if let Some(name) = url.own_name.as_deref().filter(|name| is_exact && !name.is_empty()) {
             return Ok(vec![check(name)?]);
         }
@@ -195,14 +197,17 @@ fn place(
     Ok(Placed { printed, ..placed })
 }
 
-fn source(field: Field, url: Option<&ShortUrl<'_>>, mapping: &Mapping) -> Source {
-    match (field, url) {
+fn source(column: &Column, url: Option<&ShortUrl<'_>>, mapping: &Mapping) -> Source {
+    match (column.field, url) {
         (Field::ShortUrl, Some(ShortUrl { host: Some(_), own_name: Some(_), .. })) => Source::OwnUrl,
         (Field::ShortUrl, Some(ShortUrl { host: Some(_), .. })) => Source::OtherUrl,
-        (Field::Alias, _) if mapping.find(Field::ShortUrl).is_some() => Source::Beside,
+        (Field::ShortUrl, _) => Source::Path,
+        (Field::Alias, _) if column.is_vague && mapping.has_clear_names => Source::Beside,
+        // On another domain, such a URL would find a second link.
+        (Field::Alias, Some(_)) if mapping.find(Field::ShortUrl).is_some() => Source::Beside,
         (Field::FormerCodes, _) => Source::FurtherNames,
         (Field::DrawnCode, _) => Source::DrawnCode,
-        _ => Source::Path,
+        _ => Source::Alias,
     }
 }
 

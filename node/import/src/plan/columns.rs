@@ -17,6 +17,8 @@ pub(crate) struct Column {
     pub(crate) field: Field,
     /// Whether the user has chosen the field.
     pub(crate) is_chosen: bool,
+    /// Whether a column of names can have something else, such as vouchers under `code`.
+    pub(crate) is_vague: bool,
 }
 
 /// The field that each column of a table maps to.
@@ -34,6 +36,8 @@ pub(crate) struct Mapping {
     pub(crate) may_be_saved_table: bool,
     /// See [`Product::may_have_folder`].
     pub(crate) may_have_folder: bool,
+    /// Whether there is a column of short URLs, or one of aliases that isn't vague.
+    pub(crate) has_clear_names: bool,
 }
 
 /// The state while fields are assigned to columns.
@@ -138,14 +142,18 @@ impl Mapping {
         ranked.retain(|at| fields[*at].is_some_and(Field::is_name));
         ranked.sort_by_key(|at| fields[*at]);
         let column = |(at, name): (usize, String)| Column {
+            is_vague: by_user[at].is_none() && is_among(&plain(&name), "code keyword key path address"),
             name,
             field: fields[at].unwrap_or(Field::Ignore),
             is_chosen: by_user[at].is_some(),
         };
+        let columns: Vec<_> = names.iter().cloned().enumerate().map(column).collect();
+        let is_clear = |it: &Column| it.field == Field::ShortUrl || it.field == Field::Alias && !it.is_vague;
         Self {
+            has_clear_names: columns.iter().any(is_clear),
             may_be_saved_table: matches!(product, None | Some(Product::Stint))
                 && names.iter().any(|it| it == "short_url"),
-            columns: names.into_iter().enumerate().map(column).collect(),
+            columns,
             names: ranked,
             product,
             is_decided,
@@ -165,13 +173,9 @@ impl Mapping {
                 return ask(column, format!("{first} is `{}` already, which has only one column", column.field), &[]);
             }
         }
-        let mut aliases: Vec<_> = self.columns.iter().filter(|column| column.field == Field::Alias).collect();
-        // Such a column can have vouchers, or words for advertising.
-        let is_vague = |column: &&Column| is_among(&plain(&column.name), "code keyword");
-        aliases.sort_by_cached_key(is_vague);
-        let is_open = is_update && self.find(Field::ShortUrl).is_none() && aliases.iter().all(|it| !it.is_chosen);
-        let other = quote(&aliases.get(1..)?.last().filter(|last| is_open && is_vague(last))?.name);
-        ask(aliases[0], format!("either it or {other} says which link a row changes"), &[Field::Alias])
+        let mut aliases = self.columns.iter().filter(|column| is_update && column.field == Field::Alias);
+        let (first, second) = aliases.next().zip(aliases.next()).filter(|_| !self.has_clear_names)?;
+        ask(second, format!("either it or {} says which link a row changes", quote(&first.name)), &[Field::Alias])
     }
 
     /// The first column with this field.

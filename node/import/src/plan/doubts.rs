@@ -53,7 +53,7 @@ pub(crate) struct Doubt {
     cells: usize,
     /// Whether any cell looks like the name of a link, rather than a person, a town or a product number.
     has_word: bool,
-    /// Whether a cell is a short URL of a well-known shortener.
+    /// Whether a cell is a short URL of a well-known shortener or, in an update, of this server.
     is_certain: bool,
     rival: Rival,
     /// Counts status words such as `disabled`. `None` if the column already has a field.
@@ -188,6 +188,13 @@ impl Doubt {
         let is_done = self.kind == Kind::Other || self.is_certain || self.cells >= SAMPLE;
         if !is_done && flag(cell).is_none() && !is_never(cell) {
             self.examine_name(line, cell, kept, today);
+        }
+    }
+
+    /// Notes a short URL of this server, which in an update may mean another link than the names that are `kept`.
+    pub(crate) fn note_own_url(&mut self, line: u64, url: &str, kept: &Names) {
+        if !self.is_certain && kept.iter().all(|(_, name)| *name != decode(host_and_path(url).1)) {
+            (self.is_certain, self.first) = (true, Some((line, url.to_owned())));
         }
     }
 

@@ -32,11 +32,13 @@ struct Evidence {
     others: i32,
     /// Whether any cell can't be from a shortener, such as a keyword that two links share.
     is_odd: bool,
+    /// Whether a cell is a short URL of this server in an update, where it says which link is meant.
+    decides: bool,
 }
 
 impl ExtraNames {
     /// Adds a row's cells to the evidence.
-    pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], is_own: IsOwn<'_>) {
+    pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], is_update: bool, is_own: IsOwn<'_>) {
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
         let Some(&first) = mapping.names.first().filter(|_| self.cells < SAMPLE) else { return };
         let alias = cell(first).filter(|_| mapping.columns[first].field == Field::Alias);
@@ -54,6 +56,7 @@ impl ExtraNames {
             }
             self.cells += 1;
             let evidence = self.columns.entry(heading.clone()).or_default();
+            evidence.decides |= is_update && name != "keyword" && is_own(cell);
             // If the user has chosen a column such as `New URL`, then `url` has the former targets.
             let host = host_and_path(cell).0;
             let is_former_target = mapping.has_chosen_target()
@@ -70,7 +73,7 @@ impl ExtraNames {
 
     /// An `Ignore` choice for each column that turned out not to hold names.
     pub(crate) fn dropped(&self) -> impl Iterator<Item = (String, Field)> {
-        let columns = self.columns.iter().filter(|(_, evidence)| evidence.is_odd && evidence.others >= 0);
+        let columns = self.columns.iter().filter(|(_, it)| it.is_odd && it.others >= 0 && !it.decides);
         columns.map(|(heading, _)| (heading.clone(), Field::Ignore))
     }
 }

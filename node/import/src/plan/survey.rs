@@ -155,7 +155,7 @@ impl Survey {
         names: Option<&Names>,
         is_own: IsOwn<'_>,
     ) {
-        self.extra_names.examine(mapping, cells, is_own);
+        self.extra_names.examine(mapping, cells, self.is_update, is_own);
         self.targets.examine(line, mapping, cells, is_own);
         let is_vague =
             |at: &usize| is_any(&mapping.columns[*at].name, &["url", "link"]) && !mapping.columns[*at].is_chosen;
@@ -163,7 +163,10 @@ impl Survey {
         let host = target.zip(names).and_then(|(target, names)| short_host(target.trim(), names));
         let target = mapping.find(Field::Url).and_then(|at| cells.get(at)).map_or("", |target| target.trim());
         let places = self.current.iter().flat_map(|(_, places)| places);
-        for (place, cell) in places.zip(cells).filter(|(_, cell)| !cell.trim().is_empty()) {
+        let lacks_short_urls = self.is_update && mapping.find(Field::ShortUrl).is_none();
+        for ((place, is_decided), cell) in
+            places.zip(&mapping.is_decided).zip(cells).filter(|(_, cell)| !cell.trim().is_empty())
+        {
             let Some(place) = place else { continue };
             let seen = &mut self.columns[*place];
             seen.sample(cell.trim());
@@ -172,6 +175,9 @@ impl Survey {
             }
             // The target without its campaign is no short URL.
             if let Some(names) = names.filter(|_| seen.field != Field::Ignore || !adds_campaign(target, cell.trim())) {
+                if lacks_short_urls && !is_decided && cell.contains('/') && is_own(cell.trim()) {
+                    seen.doubt.note_own_url(line, cell.trim(), names);
+                }
                 seen.doubt.compare(line, cell.trim(), host);
                 seen.doubt.examine(line, cell.trim(), names, &self.today);
             }
