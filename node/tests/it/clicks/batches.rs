@@ -131,7 +131,8 @@ async fn old_statistics_are_deleted_soon_after_a_start_and_a_failed_batch_gets_s
     away_from_midnight(0).await;
     let fleet = servers("").await;
     let prepare = "
-        INSERT INTO click_days (key, day, clicks) SELECT key, 1, 1 FROM generate_series(1, 300) AS key;
+        INSERT INTO click_days (key, day, clicks) SELECT key, current_date - '1970-01-01' - 760, 1
+            FROM generate_series(1, 300) AS key;
         INSERT INTO click_days (key, day, clicks) VALUES (1, current_date - '1970-01-01', 1);
         CREATE FUNCTION check_days() RETURNS trigger LANGUAGE plpgsql AS $$
             BEGIN IF (SELECT count(*) FROM gone) > 200 THEN RAISE 'too slow'; END IF; RETURN NULL; END $$;
