@@ -132,7 +132,7 @@ impl Survey {
         }
         self.product = self.product.or(mapping.product);
         self.rivalry = self.rivalry.take().or_else(|| mapping.rivalry(self.is_update));
-        let place = |(column @ Column { name, field, is_chosen }, is_decided): (&Column, &bool)| {
+        let place = |(column @ Column { name, field, is_chosen, .. }, is_decided): (&Column, &bool)| {
             let key = (name.clone(), *field as u8);
             if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
                 let misfit = Misfit::watch(column, mapping).filter(|_| !is_chosen);

@@ -18,13 +18,19 @@ const MAX_NAMED: usize = 20;
 const VITAL: &str = "settings_pkey";
 const NO_START: &str = "no node can start";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, sqlx::Type)]
-#[repr(i32)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
-    Trigger = 1,
-    Index = 2,
-    ForeignKey = 3,
+    Trigger,
+    Index,
+    ForeignKey,
 }
+
+/// Each kind with its noun, in the singular and the plural.
+const KINDS: [(Kind, &str, &str); 3] = [
+    (Kind::Trigger, "trigger", "triggers"),
+    (Kind::Index, "index", "indexes"),
+    (Kind::ForeignKey, "foreign key", "foreign keys"),
+];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Object {
@@ -126,22 +132,24 @@ async fn read(connection: &mut PgConnection) -> sqlx::Result<(i64, BTreeMap<Obje
     let query = format!(
         "SELECT (SELECT coalesce(max(version), 0) FROM _sqlx_migrations), kind, of_table, name, works
          FROM unnest('{{{}}}'::text[]) AS of_table LEFT JOIN LATERAL (
-             SELECT 1, tgname::text, tgenabled IN ('O', 'A') FROM pg_trigger
+             SELECT 'trigger', tgname::text, tgenabled IN ('O', 'A') FROM pg_trigger
              WHERE tgrelid = to_regclass(of_table) AND NOT tgisinternal
              UNION ALL
-             SELECT 2, CASE WHEN indisprimary THEN of_table || '_pkey' ELSE relname::text END, indisvalid
+             SELECT 'index', CASE WHEN indisprimary THEN of_table || '_pkey' ELSE relname::text END, indisvalid
              FROM pg_index JOIN pg_class ON oid = indexrelid WHERE indrelid = to_regclass(of_table)
              UNION ALL
-             SELECT 3, attname::text, true FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid
+             SELECT 'foreign key', attname::text, true FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid
              WHERE contype = 'f' AND attnum = conkey[1] AND conrelid = to_regclass(of_table)
          ) AS objects (kind, name, works) ON true",
         Vec::from_iter(tables).join(",")
     );
     let (mut version, mut found) = (0, BTreeMap::new());
     for row in fetch_unless_locked(connection, &query).await? {
-        let row = <(i64, Option<Kind>, String, Option<String>, Option<bool>)>::from_row(&row)?;
+        let row = <(i64, Option<String>, String, Option<String>, Option<bool>)>::from_row(&row)?;
         version = row.0;
-        if let (_, Some(kind), table, Some(name), Some(works)) = row {
+        if let (_, Some(kind), table, Some(name), Some(works)) = row
+            && let Some((kind, ..)) = KINDS.into_iter().find(|(_, noun, _)| *noun == kind)
+        {
             found.insert(Object { kind, table, name }, works);
         }
     }
@@ -150,12 +158,7 @@ async fn read(connection: &mut PgConnection) -> sqlx::Result<(i64, BTreeMap<Obje
 
 /// For example, "1 disabled trigger (links.a) and 2 invalid indexes (b, c)".
 fn describe(objects: &[&Object], adjectives: [&str; 3]) -> String {
-    let kinds = [
-        (Kind::Trigger, "trigger", "triggers"),
-        (Kind::Index, "index", "indexes"),
-        (Kind::ForeignKey, "foreign key", "foreign keys"),
-    ];
-    let lists = kinds.into_iter().zip(adjectives).filter_map(|((kind, one, many), adjective)| {
+    let lists = KINDS.into_iter().zip(adjectives).filter_map(|((kind, one, many), adjective)| {
         let mut names: Vec<_> = objects.iter().filter(|it| it.kind == kind).map(|it| it.label()).collect();
         let count = names.len();
         if count > MAX_NAMED {
