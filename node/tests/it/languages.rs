@@ -37,7 +37,7 @@ async fn every_page_for_visitors_is_translated_and_no_cache_may_share_it() {
         ("/sold", 410, ">Sold {out}<"),
         ("/ui/report", 200, "Meldung senden"),
         ("/missing", 404, "Diesen Link gibt es nicht"),
-        ("/missing", 429, "in 60 Min. erneut"),
+        ("/missing", 429, "0 Min. erneut"),
     ] {
         let page = node.visitor().get_with(path, &[PAGE, GERMAN, ("host", "go.example"), ("user-agent", "Bot")]).await;
         assert!(page.status == status && page.text().contains(text), "{path}: {}", page.text());

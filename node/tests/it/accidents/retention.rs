@@ -42,7 +42,7 @@ async fn a_node_without_the_setting_keeps_what_the_fleet_keeps() {
         (&LONG[..], &[4001][..], "1500 300"),
         (&[], &[4002], "1500 300"),
         (&short, &[4003], "5 5"),
-        (&[], &[90, 120], "120 90"),
+        (&[], &[700, 770], "700 5"),
     ] {
         sql(&fleet, &insert(added));
         let (node, log) = serve(&fleet.database_url(), settings).await;
