@@ -74,7 +74,12 @@ async fn an_emptied_record_continues_above_all_used_numbers() {
     change_link(&store, 3).await;
     run(&store, "DELETE FROM changes").await;
     assert_eq!(record(&store).await, (4, vec![5]));
-    assert_eq!(store.read(0, &[], 10).await.unwrap().changes, [change(5, 1, 0)], "the first entry changes no link");
+    let first = async || store.read(0, &[], 10).await.unwrap().changes[0];
+    let before = first().await;
+    assert_eq!((before.seq, before.version), (5, 0), "the first entry changes no link");
+    run(&store, "TRUNCATE changes RESTART IDENTITY").await;
+    assert_eq!(record(&store).await, (0, vec![1]));
+    assert_ne!(first().await.key, before.key, "a node can tell two first entries apart");
 }
 
 #[tokio::test]
