@@ -74,8 +74,10 @@ def fleet(network: Network) -> None:
     for url, statement in {"owner_url": "CREATE TABLE later ()", "database_url": "DELETE FROM later"}.items():
         network["admin"].run(f'psql "$(cat /etc/stint/{url})&target_session_attrs=primary" -c "{statement}"')
     restore_directory(network["admin"], backup)
-    # small_namespaces.rs and id_kinds/restores.rs in node/tests/it run these.
-    backup.expect_all_used("resume a namespace", "resume a pattern", "resume a scrambled namespace")
+    # small_namespaces.rs, id_kinds/restores.rs and accidents/half_restored.rs in node/tests/it run these.
+    backup.expect_all_used(
+        "resume a namespace", "resume a pattern", "resume a scrambled namespace", "complete a restore"
+    )
 
     stop_shorteners(network)
     check_nginx(visitor, network["lb-1"], apps)
