@@ -67,8 +67,8 @@ const WRITTEN_ANEW: [&str; 3] = ["_sqlx_migrations", "lanes", "settings"];
 /// Postgres, a trigger queues the copied links, and nodes index them and add up their clicks.
 const DERIVED: [&str; 5] = ["sqlite_", "link_search", "search_queue", "tag_sums", "click_day_stamps"];
 
-/// The rows of `settings` in SQLite that aren't copied. The move writes `code_key` itself, and Postgres doesn't need the
-/// other values.
+/// The rows of `settings` in SQLite that aren't copied. The move writes `code_key` itself, and Postgres doesn't need
+/// the other values.
 const SETTINGS: [&str; 3] = ["code_key", "domains_version", "write_probe"];
 
 /// Columns that only Postgres has. They stay empty: `nonce` only matters while the request that creates the link runs.

@@ -101,7 +101,8 @@ pub fn warning() -> Option<Warning> {
     (late > FLUSH_TIMEOUT).then(|| {
         Warning::new(
             format!("the program that reads this node’s log is {} s behind", late.as_secs()),
-            "repair the reader of its standard error; until then, administrative changes wait unless the database records them",
+            "repair the reader of its standard error; until then, administrative changes wait unless the database \
+             records them",
         )
     })
 }

@@ -23,8 +23,8 @@ const MAX_QUOTED_CHARS: usize = 1_000;
 const MAX_RETRY_AFTER: Duration = Duration::from_mins(1);
 /// How long a connection is reused. Some proxies close theirs after 5 seconds.
 const MAX_IDLE: Duration = Duration::from_secs(4);
-/// How many clients of a process keep idle connections. ureq closes those only at the client's next request, so a client
-/// for each tenant would use up the open files.
+/// How many clients of a process keep idle connections. ureq closes those only at the client's next request, so a
+/// client for each tenant would use up the open files.
 const MAX_POOLS: usize = 128;
 static CLIENTS: AtomicUsize = AtomicUsize::new(0);
 const MISDIRECTED: &str = "the answer is for another namespace: check the proxy";

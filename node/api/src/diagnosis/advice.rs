@@ -76,8 +76,8 @@ impl Advice {
                 "allocators-down",
                 "stintnoleader",
                 "no allocator has answered at the addresses in cluster.allocators",
-                "If a host or port there is wrong, correct it and restart this node. Otherwise start the allocators, or \
-                 repair the network. Leave nodes that still work running.",
+                "If a host or port there is wrong, correct it and restart this node. Otherwise start the allocators, \
+                 or repair the network. Leave nodes that still work running.",
             )
             .because(error),
             Finding::OwnAllocatorStopped(error) => Self::new(

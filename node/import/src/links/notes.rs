@@ -108,8 +108,10 @@ impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NewCode => "the link gets a new code and loses its names, without --keep-codes",
-            Self::NoHistory => "the creation date and clicks are lost: they need a key with the scope `links:write`, and a server \
-                 of this release",
+            Self::NoHistory => {
+                "the creation date and clicks are lost: they need a key with the scope `links:write`, and a server \
+                 of this release"
+            }
             Self::Placeholder => "a placeholder such as N/A is no name",
             Self::Deleted => "the link was deleted, so it doesn't redirect, and its name stays taken",
             Self::Skipped => "the link was deleted and keeps no name, so it is skipped",
@@ -118,7 +120,8 @@ impl fmt::Display for Note {
             Self::TagsChanged => {
                 return write!(
                     f,
-                    "the tags are cut to {MAX_TAGS} tags of {MAX_TAG_LENGTH} characters without commas or control characters"
+                    "the tags are cut to {MAX_TAGS} tags of {MAX_TAG_LENGTH} characters without commas or control \
+                     characters"
                 );
             }
             Self::BadDate => "the creation date can't be read, so it is lost",
@@ -128,36 +131,33 @@ impl fmt::Display for Note {
             Self::WholeNumber => "a name such as 4711.0 is a number, so it works as 4711",
             Self::NoPassword => "a placeholder such as `none` or `-` is no password, so the link is open",
             Self::RedirectRules => "the link loses its redirect rules, and keeps its default target",
-            Self::SeveralDomains => "the names are on several domains, so each gets a link of its own, and the first has the clicks",
+            Self::SeveralDomains => {
+                "the names are on several domains, so each gets a link of its own, and the first has the clicks"
+            }
             Self::NotesCut => return write!(f, "the notes are cut to {MAX_NOTES_BYTES} bytes"),
             Self::SecretKey => "the link is secret, so it works only with its key, as in `name/key`",
             Self::ForwardsQuery => "the link passes on the visitor's query, as by default in its product",
             Self::ForwardsPath => "the link passes on a longer path, as by default in its product",
             Self::Wildcard => "without `:splat` in the target, only the name before `/*` redirects",
             Self::OtherCampaign => "the target has another value than a UTM column, and keeps it",
-            Self::FurtherName => "the row points at another row's short URL, so it becomes a further name of that link, without a \
-                 title, tags, notes or clicks of its own",
-            Self::FinalTarget => "the row points at another row's short URL, but needs a link of its own, so it gets the final target",
-            Self::AnyCase => {
-                "the name worked in any letter case; here, that needs the setting links.ignore_case"
+            Self::FurtherName => {
+                "the row points at another row's short URL, so it becomes a further name of that link, without \
+                 a title, tags, notes or clicks of its own"
             }
+            Self::FinalTarget => {
+                "the row points at another row's short URL, but needs a link of its own, so it gets the final \
+                 target"
+            }
+            Self::AnyCase => "the name worked in any letter case; here, that needs the setting links.ignore_case",
             Self::AnyDashes => "the name worked without its dashes too; here, that needs another name",
             Self::OwnParameters => "a visitor's parameter no longer replaces one that the target has",
             Self::RulesStay => "if the link exists, it keeps its rules and its targets for devices",
-            Self::HistoryStays => {
-                "the link exists, so the row's clicks, visits and creation date are ignored"
-            }
+            Self::HistoryStays => "the link exists, so the row's clicks, visits and creation date are ignored",
             Self::CampaignWithoutTarget => "without a column of targets, the UTM columns are ignored",
-            Self::OutsideBase => {
-                "the short URL lacks the path of Stint's public URL, so that path is added"
-            }
-            Self::DomainIgnored => {
-                "the cell `domain` is ignored, because the short URL has another domain"
-            }
+            Self::OutsideBase => "the short URL lacks the path of Stint's public URL, so that path is added",
+            Self::DomainIgnored => "the cell `domain` is ignored, because the short URL has another domain",
             Self::FormulaError => "a cell with a formula's error, such as #N/A, is ignored",
-            Self::BothFolders => {
-                "all short URLs have the same folder, so each name works with and without it"
-            }
+            Self::BothFolders => "all short URLs have the same folder, so each name works with and without it",
         })
     }
 }

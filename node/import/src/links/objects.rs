@@ -232,7 +232,9 @@ impl Objects {
             }
         };
         let open = mapping.columns.iter().zip(&cells).filter(|(it, _)| it.field == Field::Ignore && !it.is_chosen);
-        if let Some(column) = likely_target(open).filter(|_| mapping.find(Field::Url).is_none()) {
+        if mapping.find(Field::Url).is_none()
+            && let Some(column) = likely_target(open)
+        {
             if cells.len() > 1 && column.name.contains('.') && cells.iter().all(|cell| cell.contains("://")) {
                 let cause = "the names are in groups; put them into one object, for example with `jq add`";
                 return Row::new(Err(Refusal::invalid(cause)));

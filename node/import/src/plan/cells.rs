@@ -4,6 +4,8 @@ use serde_json::Value;
 use stint_model::domain::redirect::RedirectStatus;
 use unicode_normalization::UnicodeNormalization as _;
 
+use crate::field::is_among;
+
 /// What programs and people write for a missing value. Words count only in this spelling: `none` can be a name.
 const PLACEHOLDERS: [&str; 20] = [
     "N/A", "n/a", "#N/A", "n.a.", "NA", "<NA>", "NaN", "nan", "NaT", "NULL", "null", "\\N", "None", "(none)", "TBD",
@@ -56,8 +58,7 @@ pub(crate) fn is_placeholder(cell: &str) -> bool {
 }
 
 pub(crate) fn is_formula_error(cell: &str) -> bool {
-    cell.starts_with('#') && FORMULA_ERRORS.split(' ').any(|it| it == cell)
-        || cell.starts_with("Err:5") && cell.len() == 7
+    cell.starts_with('#') && is_among(cell, FORMULA_ERRORS) || cell.starts_with("Err:5") && cell.len() == 7
 }
 
 /// Whether the cell is one of these words, in upper or lower case.

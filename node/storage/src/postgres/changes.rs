@@ -7,8 +7,8 @@ use stint_model::ports::link_store::StoreError;
 use super::{PgStore, failed};
 use crate::columns::key;
 
-/// Selects the changes in `$2`, the gaps of earlier reads, the change `$1`, and up to `$3` later ones. The first `SELECT`
-/// only needs gaps up to `$1`, because the second finds all later changes.
+/// Selects the changes in `$2`, the gaps of earlier reads, the change `$1`, and up to `$3` later ones. The first
+/// `SELECT` only needs gaps up to `$1`, because the second finds all later changes.
 const READ: &str = "
     (SELECT seq, key, version FROM changes WHERE seq = ANY($2 || $1) AND seq <= $1)
     UNION ALL

@@ -1,4 +1,5 @@
-//! What the leader does if log entries may be lost: it skips the IDs that they may have granted, before any other command.
+//! What the leader does if log entries may be lost: it skips the IDs that they may have granted, before any other
+//! command.
 
 use stint_idgen::allocator::{Command, Loss};
 

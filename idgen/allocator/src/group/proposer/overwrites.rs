@@ -1,8 +1,8 @@
 //! Keeps a command out of the log if it would undo a change of a setting that its sender hasn't seen.
 //!
 //! **Invariant: a command with a [`Precondition`] is appended only if the setting has the value that it names, and was
-//! not written since the command was sent.** The value alone wouldn't do: after a quota was set and removed, a late copy
-//! of the first command would set it again.
+//! not written since the command was sent.** The value alone wouldn't do: after a quota was set and removed, a late
+//! copy of the first command would set it again.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,8 @@ pub(super) struct Overwrites {
 }
 
 impl Overwrites {
-    /// Checks the next command of a batch, and notes its write. `state` has all earlier batches, up to the entry `last`.
+    /// Checks the next command of a batch, and notes its write. `state` has all earlier batches, up to the entry
+    /// `last`.
     ///
     /// # Errors
     /// The setting, if the precondition doesn't hold.

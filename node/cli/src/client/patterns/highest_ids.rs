@@ -24,7 +24,8 @@ pub(super) struct HighestIds {
     pub(super) altered: Vec<String>,
 }
 
-/// Tenants are named with or without the pattern's `prefix`, and get the same namespaces as their keys on the Redis port.
+/// Tenants are named with or without the pattern's `prefix`, and get the same namespaces as their keys on the Redis
+/// port.
 pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<HighestIds> {
     let reading = async {
         let mut bytes = Vec::new();

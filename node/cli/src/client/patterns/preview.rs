@@ -42,7 +42,8 @@ pub(super) async fn check(
     // This comes first, because it may explain a refusal.
     if !altered.is_empty() {
         console.note(format_args!(
-            "warning: a spreadsheet or a wrong encoding seems to have altered {} of the names ({}); export them again, as text in UTF-8",
+            "warning: a spreadsheet or a wrong encoding seems to have altered {} of the names ({}); export them \
+             again, as text in UTF-8",
             altered.len(),
             some_names(altered)
         ));

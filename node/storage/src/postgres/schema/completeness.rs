@@ -109,9 +109,13 @@ pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sq
     if !broken.is_empty() {
         let cures: Vec<_> = broken.iter().map(|object| object.repair()).collect();
         warnings.push(Warning::new(
-            format!("some features will fail, because the database has {}", describe(&broken, ["disabled ", "invalid ", ""])),
             format!(
-                "run `{}` as the owner of the tables, then see \"After an interrupted restore\" in docs/running/backup.md",
+                "some features will fail, because the database has {}",
+                describe(&broken, ["disabled ", "invalid ", ""])
+            ),
+            format!(
+                "run `{}` as the owner of the tables, then see \"After an interrupted restore\" in \
+                 docs/running/backup.md",
                 cures.join(" ")
             ),
         ));

@@ -14,8 +14,8 @@ SELECT least(current_setting('max_connections')::integer - current_setting('supe
                  - count(*) FILTER (WHERE usename <> session_user),
              (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
              (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())),
-       count(*) FILTER (WHERE query LIKE '/* stint check */%' AND datname = current_database() AND pid <> pg_backend_pid()
-                           AND state_change > now() - interval '5 seconds'),
+       count(*) FILTER (WHERE query LIKE '/* stint check */%' AND datname = current_database()
+                           AND pid <> pg_backend_pid() AND state_change > now() - interval '5 seconds'),
        coalesce(has_table_privilege(to_regclass('links'), 'INSERT'), true)
 FROM pg_stat_activity WHERE datname IS NOT NULL";
 
