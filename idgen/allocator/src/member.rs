@@ -329,11 +329,11 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
                 }
                 Decision::Refuse(why) => return Err(MemberFailure::Refused(why)),
                 Decision::Wait(why) => {
+                    self.member.wait_for(why.clone());
                     if logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
                         tracing::info!(waiting_for = %why, "founding the cluster");
                         logged = Some(Instant::now());
                     }
-                    self.member.wait_for(why);
                 }
             }
             sleep(POLL_INTERVAL).await;
@@ -350,8 +350,9 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
                  number first; if most members have lost theirs, {AFTER_A_LOSS}"
             ),
         };
+        // Whoever has read the line must get the same reason from `/readyz`.
+        self.member.wait_for(why.clone());
         tracing::warn!("{why}");
-        self.member.wait_for(why);
         // `self.member` owns the channel's sender, so the channel can't close while this task runs.
         self.joins.recv().await.expect("the sender is held by the member")
     }

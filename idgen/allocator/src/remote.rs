@@ -128,6 +128,7 @@ impl RemoteAllocator {
         loop {
             let (availability, ()) = tokio::join!(self.ask_for_leader(), self.check_admission());
             let may_be_starting = logged.is_none() && began.elapsed() < START_PATIENCE && !self.is_rejected();
+            self.availability.lock().clone_from(&availability);
             match &availability {
                 Ok(()) if logged != Some(true) => {
                     tracing::info!("the allocators answer and have a leader");
@@ -142,7 +143,6 @@ impl RemoteAllocator {
                 }
                 _ => {}
             }
-            *self.availability.lock() = availability;
             tokio::join!(sleep(WATCH_INTERVAL), self.retry_avoided());
         }
     }

@@ -117,8 +117,9 @@ impl KeysFile {
         metrics.file_broken.set(u8::from(keys.is_err()));
         match keys {
             Ok(keys) => {
-                tracing::info!(keys = keys.len(), "read the file of API keys");
+                let count = keys.len();
                 *self.keys.write() = keys;
+                tracing::info!(keys = count, "read the file of API keys");
             }
             Err(error) => {
                 tracing::error!(error = %Chain(&error), "the file of API keys is broken; the previous keys stay valid");

@@ -23,8 +23,7 @@ async fn members_are_shown_added_removed_and_led_by_command() {
     let fourth = format!("4={}", cluster.addresses[&4]);
     expect_output(&cluster, &["add", &fourth], &format!("node 4 ({}) is a voter now\n", cluster.addresses[&4])).await;
     assert_eq!(cluster.node(4).admin_client().get("/readyz").await.status, 200);
-    let table = status_table(&cluster).await;
-    assert!(table.contains("use an odd number of voters: 4 survive no more failures than 3 would"), "{table}");
+    cluster.wait_for_verdict("use an odd number of voters: 4 survive no more failures than 3 would").await;
 
     expect_output(&cluster, &["transfer", "4"], "node 4 leads now\n").await;
     assert_eq!(cluster.wait_for_leader().await, 4);
@@ -34,8 +33,7 @@ async fn members_are_shown_added_removed_and_led_by_command() {
     cluster.wait_for_leader().await;
     let status = cluster.status().await.unwrap();
     assert_eq!(status["voters"], serde_json::json!([1, 2, 3]));
-    let table = status_table(&cluster).await;
-    assert!(table.contains("healthy: the group survives the loss of 1 of its 3 voters\n"), "{table}");
+    cluster.wait_for_verdict("healthy: the group survives the loss of 1 of its 3 voters").await;
 
     // The number can't be used again, even with an empty directory.
     std::fs::remove_dir_all(cluster.data(4)).unwrap();
