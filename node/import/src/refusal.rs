@@ -108,7 +108,12 @@ impl Refusal {
 
     pub(crate) fn of_name(name: &str, error: AliasError) -> Self {
         let problem = if error == AliasError::Reserved { "alias-reserved" } else { "invalid-alias" };
-        Self::new(422, problem, format!("{} can't be a name: {error}", quote(name)))
+        let why = if name.to_lowercase().contains("e+") && name.replace(',', ".").parse::<f64>().is_ok() {
+            "a spreadsheet has read the name as a number; open the original file again, with this column as text".into()
+        } else {
+            error.to_string()
+        };
+        Self::new(422, problem, format!("{} can't be a name: {why}", quote(name)))
     }
 
     pub(crate) fn in_column(self, name: &str) -> Self {

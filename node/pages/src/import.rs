@@ -89,8 +89,9 @@ fn domains(api: &Api, caller: Caller) -> Domains {
         let hosts = if usable.contains(&domain.host) { &mut open } else { &mut closed };
         hosts.extend(domain.other_hosts.iter().map(|other| &other.host).chain([&domain.host]).cloned());
     }
-    let (first, public_url) = (api.short_domains.public_host().to_owned(), api.settings.public_url.clone());
-    Domains { first: Some(first), public_url: Some(public_url), open, closed, other_hosts, urls, default: None }
+    let (first, public_url) = (Some(api.short_domains.public_host().to_owned()), Some(api.settings.public_url.clone()));
+    let ignore_case = api.resolve.ignores_case();
+    Domains { first, public_url, ignore_case, open, closed, other_hosts, urls, default: None }
 }
 
 /// Shows the preview, or imports the links if the visitor has seen it.

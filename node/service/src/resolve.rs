@@ -124,6 +124,11 @@ impl ResolveLinks {
         }
     }
 
+    /// Whether an alias works in any letter case.
+    pub const fn ignores_case(&self) -> bool {
+        self.ignore_case
+    }
+
     /// Follows a link that was found. With `count`, the visit is counted if the link has a visit limit.
     ///
     /// `None` if the link has just lost its limit. Nothing was counted, and the caller must find and check the link

@@ -30,6 +30,8 @@ pub(super) struct Listed {
     pub(super) first_host: String,
     /// `None` if the server is an older version that doesn't report its public URL.
     pub(super) public_url: Option<String>,
+    #[serde(default)]
+    pub(super) ignore_case: bool,
     pub(super) domains: Vec<Record>,
 }
 

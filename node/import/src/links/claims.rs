@@ -20,6 +20,9 @@ pub(super) struct Claims {
     /// The existing links that an update has found, by the hash of their short URL. The second value is a hash of the
     /// fields that the row changes, if any.
     links: HashMap<u64, (Claim, Option<NonZeroU32>)>,
+    /// If the server ignores case: the first row with a name, and a hash of its spelling there. Keyed like `names`, but
+    /// in lower case.
+    spellings: HashMap<u64, (u64, NonZeroU32)>,
     hasher: RandomState,
 }
 
@@ -50,10 +53,12 @@ impl Claims {
     /// Keeps a row of an update from overwriting an earlier row: if both have the same name, the first wins.
     pub(super) fn guard_earlier_rows(&mut self, row: &mut Row, unit: &str) {
         let (mut first_name_taken, mut further_name_taken) = (None, None);
+        let ignores_case = row.domains.as_ref().is_some_and(|domains| domains.ignore_case);
         for request in row.link.iter_mut().flatten().chain(&mut row.siblings) {
             let has_target = request.keeps_target() || request.target().is_some();
             let Some(alias) = request.text("alias").filter(|_| has_target && !request.must_be_new()) else { continue };
             let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
+            let other_case = ignores_case.then(|| self.take_spellings(request, row.line, unit)).and_then(Result::err);
             let conflict = self.take_names(request, false, row.line, unit).err();
             // A row that redirects to another row's link only adds a name to that link. Only the link's own row updates
             // the other fields, even if it comes later in the input.
@@ -64,7 +69,7 @@ impl Claims {
                 row.is_duplicate = !row.shares_link;
                 first_name_taken = first_name_taken.or(conflict);
             } else if row.pointer.is_none() {
-                further_name_taken = further_name_taken.or(conflict);
+                further_name_taken = further_name_taken.or(conflict).or(other_case);
             }
         }
         if let Some(cause) = first_name_taken {
@@ -73,6 +78,23 @@ impl Claims {
             // The server refuses such a new link once the earlier row's link exists. So must a dry run.
             row.forbid_new_link(cause);
         }
+    }
+
+    /// Keeps the request from adding a name that an earlier row has in another letter case. The error names one. It is
+    /// no conflict if the link exists: both spellings can be older than the setting.
+    fn take_spellings(&mut self, request: &mut Record, line: u64, unit: &str) -> Result<(), String> {
+        let (mut status, mut added) = (Ok(()), Vec::new());
+        for (at, name) in request.names_in_update().enumerate() {
+            let (key, own) =
+                (self.hasher.hash_one((request.text("domain"), name.to_lowercase())), self.short_hash(name));
+            let (first_line, spelling) = *self.spellings.entry(key).or_insert((line, own));
+            if spelling != own && first_line != line {
+                status = Err(format!("{unit} {first_line} has the name {} too, in another letter case", quote(name)));
+            } else if at > 0 {
+                added.push(name.to_owned());
+            }
+        }
+        status.inspect_err(|_| request.set_mode("add_names", added))
     }
 
     /// Claims the names that the request gives its link, which are all of them if the link `is_new`. Returns false if

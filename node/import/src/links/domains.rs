@@ -21,6 +21,9 @@ pub struct Domains {
     /// `None` if the server is an older version that doesn't report its public URL.
     #[serde(default)]
     pub public_url: Option<String>,
+    /// Whether aliases work in any letter case.
+    #[serde(default)]
+    pub ignore_case: bool,
     /// The further domains on which the team can create links.
     pub open: BTreeSet<String>,
     /// The further domains on which the team can't create links.

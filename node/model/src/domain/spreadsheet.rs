@@ -43,11 +43,51 @@ pub fn unquote(cell: &str) -> String {
     parts.collect()
 }
 
+/// Whether a spreadsheet, in some locale, can read the cell `typed` as a number, a truth value or a date, and save that
+/// as `saved`. For example, `007` becomes `7`, and `1/2` becomes `01/02/27`.
+pub fn may_save_as(typed: &str, saved: &str) -> bool {
+    // Spreadsheets keep 15 digits.
+    let number = |text: &str| text.parse::<f64>().ok().map(|number| format!("{number:.14e}"));
+    let has_thousands = typed.split('.').skip(1).all(|group| group.len() == 3);
+    let readings = [
+        number(typed),
+        number(&typed.replace('.', "")).filter(|_| has_thousands),
+        typed.strip_suffix('-').and_then(|amount| number(&format!("-{amount}"))),
+    ];
+    let is_truth = |words: [&str; 2]| [typed, saved].iter().all(|text| words.contains(&&*text.to_lowercase()));
+    number(saved).is_some_and(|value| readings.contains(&Some(value)))
+        || is_truth(["true", "wahr"])
+        || is_truth(["false", "falsch"])
+        || is_date_of(typed, saved)
+}
+
+/// Whether `saved` is a date that has all numbers of `typed`, in any order, and with or without the century.
+fn is_date_of(typed: &str, saved: &str) -> bool {
+    let part = |text: &str| text.parse::<u16>().ok().filter(|_| text.len() > 1).map(|number| number % 100);
+    let Some(date) = saved.split(['/', '-', '.']).map(part).collect::<Option<Vec<_>>>() else { return false };
+    let parts: Vec<_> = typed.split(['/', '-', '.']).collect();
+    let numbers: Vec<u16> = parts.iter().filter_map(|text| text.parse().ok()).collect();
+    date.len() == 3 && parts.len() > 1 && !numbers.is_empty() && numbers.iter().all(|it| date.contains(&(it % 100)))
+}
+
 #[cfg(test)]
 mod tests {
     use csv::{QuoteStyle, ReaderBuilder, WriterBuilder};
 
     use super::*;
+
+    // The first list is what Calc 7.4 wrote, in English and German, with and without "Detect special numbers".
+    #[test]
+    fn a_retyped_cell_is_told_from_another_value() {
+        let retyped = "007>7 1.10>1.1 2.0>2 1.000>1 1.000>1000 12E3>12000 1e-5>1.00E-05 5->-5 true>TRUE wahr>TRUE \
+                       2026-1-5>2026-01-05 26-01-05>2026-01-05 1/2>01/02/27 mar-3>03/03/27 5.1.2026>01/05/26";
+        let different = "7>70 1.2>12 1.2>1.2.1 sale>SALE true>FALSE 2026-01-05>2027-01-05 2026>2026-01-05 a-b>01/02/27";
+        for (pairs, expected) in [(retyped, true), (different, false)] {
+            for (typed, saved) in pairs.split(' ').map(|pair| pair.split_once('>').unwrap()) {
+                assert_eq!(may_save_as(typed, saved), expected, "{typed} as {saved}");
+            }
+        }
+    }
 
     #[test]
     fn a_cell_is_never_a_formula() {

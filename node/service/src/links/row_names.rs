@@ -9,7 +9,8 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::link_field::LinkField;
 use stint_model::domain::permit::{Permit, WriteLinks};
-use stint_model::domain::short_domain::NameSet;
+use stint_model::domain::short_domain::{DomainId, NameSet};
+use stint_model::domain::spreadsheet::may_save_as;
 use stint_model::ports::link_store::Rename;
 
 use super::{LinkError, ManageLinks, RowMode, is_own};
@@ -33,12 +34,32 @@ impl ManageLinks {
         if !names.contains(alias) && self.find_for(row, alias).await?.is_some_and(|link| is_visible(&link, by)) {
             return Err(LinkError::RowWithoutShortUrl(alias.clone()));
         }
-        match self.resolve.find_latest_in_any_case(row.domain, alias.as_str()).await? {
-            Some(other) if is_visible(&other, by) => {
-                Err(LinkError::OtherCase { name: alias.clone(), other: self.shown_name(&other) })
-            }
-            _ => Ok((alias, None)),
+        match self.in_other_case(row, alias, by).await? {
+            Some(other) => Err(LinkError::OtherCase { name: alias.clone(), other: self.shown_name(&other) }),
+            None => Ok((alias, None)),
         }
+    }
+
+    /// The link to which a free name leads on the row's domain, because case is ignored.
+    async fn in_other_case(
+        &self,
+        row: &CreateRequest,
+        name: &Alias,
+        by: &Permit<WriteLinks>,
+    ) -> Result<Option<Link>, LinkError> {
+        let mut found = self.resolve.find_latest_in_any_case(row.domain, name.as_str()).await?;
+        if let Some(host) = self.heir(row).filter(|_| found.is_none() && self.resolve.ignores_case())
+            && let Some(link) = self.resolve.inherited_link(Some(host), name.as_str()).await?
+        {
+            let is_other_case = |own: &Alias| own != name && own.caseless_form() == name.caseless_form();
+            found = link.alias.iter().chain(&link.naming.former_codes).any(is_other_case).then(|| (*link).clone());
+        }
+        Ok(found.filter(|link| is_visible(link, by)))
+    }
+
+    /// The host of the row's domain that inherits the most names from the first domain.
+    fn heir(&self, row: &CreateRequest) -> Option<DomainId> {
+        self.create.domains.by_id(row.domain?)?.newest_heir()
     }
 
     /// The link that has this name on the row's domain.
@@ -60,9 +81,8 @@ impl ManageLinks {
             |other: &Link| Err(LinkError::RowOfOtherLink { name: name.clone(), other: self.shown_name(other) });
         // A generated code identifies a link on any domain.
         let is_of_found = |code: &Alias| {
-            found.is_some_and(|link| {
-                link.naming.former_codes.iter().chain([&self.code(link.key)]).any(|own| is_same_value(own, code))
-            })
+            let is_same = |own: &Alias| own == code || may_save_as(own.as_str(), code.as_str());
+            found.is_some_and(|link| link.naming.former_codes.iter().chain([&self.code(link.key)]).any(is_same))
         };
         if let Some(key) =
             drawn_code(row).filter(|code| !is_of_found(code)).and_then(|code| self.codec.key(code.as_str()))
@@ -72,7 +92,11 @@ impl ManageLinks {
         }
         // For a link that exists, a taken name is only left out.
         for further in all_names(row).into_iter().filter(|further| found.is_none() && *further != name) {
-            if let Some(other) = self.find_for(row, further).await?.filter(is_other) {
+            let other = match self.find_for(row, further).await? {
+                None => self.in_other_case(row, further, by).await?,
+                exact => exact.filter(is_other),
+            };
+            if let Some(other) = other {
                 return refused(&other);
             }
         }
@@ -102,7 +126,7 @@ impl ManageLinks {
     /// `2.0` can be a version, so such a name counts only where it has replaced one of the link's former names.
     fn is_float_copy(&self, link: &Link, row: &CreateRequest, name: &Alias) -> bool {
         let number = name.as_str().strip_suffix(".0").filter(|text| text.len() > 2 && text.parse::<u64>().is_ok());
-        let is_replaced = |own: &Alias| is_same_value(own, name) && !row.names().contains(&own);
+        let is_replaced = |own: &Alias| may_save_as(own.as_str(), name.as_str()) && !row.names().contains(&own);
         !row.other_names.contains(name)
             && (number.is_some_and(|text| !self.lacks(link, &Alias::from_stored(text.to_owned())))
                 || link.naming.former_codes.iter().any(is_replaced))
@@ -140,10 +164,9 @@ impl ManageLinks {
     ) -> Result<Option<Link>, LinkError> {
         let mut found = self.find_for(row, name).await?;
         if found.is_none() {
-            found = self.resolve.find_latest_in_any_case(row.domain, name.as_str()).await?;
+            found = self.in_other_case(row, name, by).await?;
         }
-        if let Some(domain) = row.domain.and_then(|id| self.create.domains.by_id(id)).filter(|_| found.is_none())
-            && let Some(host) = domain.newest_heir()
+        if let Some(host) = self.heir(row).filter(|_| found.is_none())
             && let Some(key) =
                 self.resolve.key_in(NameSet { domain: Some(host), older_than: Some(host) }, name.as_str()).await?
         {
@@ -156,14 +179,6 @@ impl ManageLinks {
 /// A dry run has no rate limit, so only operators learn of other teams' links.
 fn is_visible(link: &Link, by: &Permit<WriteLinks>) -> bool {
     by.is_operator() || is_own(link, by)
-}
-
-/// Whether a spreadsheet reads both names as one value, such as `007` and `7`, or `true` and `TRUE`.
-fn is_same_value(one: &Alias, other: &Alias) -> bool {
-    // Spreadsheets keep 15 digits.
-    let number = |name: &Alias| name.as_str().parse::<f64>().ok().map(|number| format!("{number:.14e}"));
-    let value = |name: &Alias| (number(name), name.as_str().to_lowercase().parse::<bool>().ok());
-    one == other || value(one) != (None, None) && value(one) == value(other)
 }
 
 /// The generated code that the row's link must keep.

@@ -105,6 +105,8 @@ pub(crate) struct ListShortDomainsResponse {
     /// The public URL, with which the short URLs of the first domain begin.
     #[schema(example = "https://sho.rt")]
     public_url: String,
+    /// Whether aliases work in any letter case, on all domains: the setting `links.ignore_case`.
+    ignore_case: bool,
     /// The further domains, sorted by host.
     domains: Vec<ShortDomainResponse>,
 }
@@ -183,6 +185,7 @@ pub(crate) async fn list_short_domains(
     Ok(Json(ListShortDomainsResponse {
         first_host: api.short_domains.public_host().to_owned(),
         public_url: api.settings.public_url.clone(),
+        ignore_case: api.resolve.ignores_case(),
         domains: domains.iter().map(|domain| ShortDomainResponse::new(domain, is_operator)).collect(),
     }))
 }

@@ -25,7 +25,7 @@ pub(super) struct Hosts {
 impl Hosts {
     /// Fetches the server's short domains. `chosen` is the value of `--domain`.
     pub(super) async fn of_server(client: &ApiClient, chosen: Option<&str>, is_update: bool) -> anyhow::Result<Self> {
-        let Listed { first_host, public_url, domains: listed } = match (list(client).await, chosen) {
+        let Listed { first_host, public_url, ignore_case, domains: listed } = match (list(client).await, chosen) {
             (Ok(Some(listed)), _) => listed,
             (Ok(None), Some(_)) => bail!("{TOO_OLD}; leave out --domain"),
             (Ok(None), None) => return Ok(Self::default()),
@@ -34,7 +34,7 @@ impl Hosts {
             (Err(error), _) => return Err(error.into()),
         };
         let default = chosen.filter(|host| *host != first_host).map(str::to_owned);
-        let mut domains = Domains { first: Some(first_host), public_url, default, ..Domains::default() };
+        let mut domains = Domains { first: Some(first_host), public_url, ignore_case, default, ..Domains::default() };
         for domain in &listed {
             let hosts = if takes_links(domain) { &mut domains.open } else { &mut domains.closed };
             hosts.insert(domain.text("host"));
