@@ -108,8 +108,11 @@ impl Refusal {
 
     pub(crate) fn of_name(name: &str, error: AliasError) -> Self {
         let problem = if error == AliasError::Reserved { "alias-reserved" } else { "invalid-alias" };
-        let why = if name.to_lowercase().contains("e+") && name.replace(',', ".").parse::<f64>().is_ok() {
-            "a spreadsheet has read the name as a number; open the original file again, with this column as text".into()
+        // Such as `2E+045` or `10:00:00 AM`.
+        let is_value =
+            name.starts_with(|c: char| c.is_ascii_digit()) && ["e+", "E+", ":00"].iter().any(|it| name.contains(it));
+        let why = if is_value {
+            "a spreadsheet has retyped the name; open the original file again, with this column as text".into()
         } else {
             error.to_string()
         };

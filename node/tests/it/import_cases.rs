@@ -206,42 +206,7 @@ $ --update;--domain;go.test
 
 #[tokio::test]
 async fn a_dry_run_knows_that_case_is_ignored() {
-    let case = "
-$ --update
-| short_url,url,other_names
-| https://sho.rt/GRAZ,@1,
-| https://sho.rt/fairs/linz,@linz-1,HATS
-| https://sho.rt/crew,@1,TEAM
-| https://heir.test/OLD-FLYER,@1,
-? `GRAZ` leads to the link `graz`
-? `OLD-FLYER` leads to the link `old-flyer`
-? 0 new, 0 changed, 0 unchanged, 4 refused
-fails
-$ --update
-| short_url,url,other_names
-| https://sho.rt/new-year,@1,
-| https://sho.rt/New-Year,@1,
-| https://go.test/NEW-YEAR,@2,
-| https://sho.rt/party,@3,NEW-YEAR
-| https://sho.rt/graz,@branch,\"new-YEAR, styria\"
-| https://sho.rt/Styria,@4,
-? line 2 has the name `NEW-YEAR` too, in another letter case
-? ignored: the link doesn't get the name `new-YEAR`
-? 2 new, 1 changed, 0 unchanged, 3 refused
-fails
-+ new-year @1
-+ go.test/NEW-YEAR @2
-+ graz,styria @branch
-$
-| twin-a,@1
-| TWIN-A,@2
-+ twin-a @1
-+ TWIN-A @2
-$ --update
-| twin-a,@3
-| TWIN-A,@4
-+ twin-a @3
-+ TWIN-A @4";
+    let case = include_str!("import_cases/any_case.txt");
     let node = start(&[("links.ignore_case", "true")]).await;
     node.client().create(&json!({ "url": SITE, "alias": "old-flyer" })).await;
     register(&node.client(), "heir.test", &json!({})).await;

@@ -3,6 +3,8 @@
 use serde::Deserialize;
 use stint_model::domain::history::FieldChange;
 
+use crate::record::Record;
+
 /// The server's answer to one request, as in the response to a bulk request.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Answer {
@@ -48,6 +50,21 @@ pub struct Change {
 }
 
 impl Answer {
+    /// In a dry run: whether the request creates a link, or adds names to one.
+    pub(super) fn gives_names(&self) -> bool {
+        self.problem.is_none() && (self.code.is_empty() || self.change.changed.iter().any(|it| it == "other_names"))
+    }
+
+    /// In a dry run: the request's alias, and those of its further names that the link has or gets.
+    pub(super) fn names<'a>(&self, request: &'a Record) -> Vec<&'a str> {
+        if self.code.is_empty() {
+            return request.link_names().collect();
+        }
+        let mut names = request.names_in_update();
+        let is_used = |name: &&str| self.change.ignored_names.iter().all(|ignored| ignored != name);
+        names.next().into_iter().chain(names.filter(is_used)).collect()
+    }
+
     /// Whether an earlier request with the same idempotency key has created this link, with other values.
     pub fn is_key_reused(&self) -> bool {
         self.problem.as_ref().is_some_and(|problem| problem.kind.ends_with("/idempotency-key-reused"))

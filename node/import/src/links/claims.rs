@@ -20,9 +20,9 @@ pub(super) struct Claims {
     /// The existing links that an update has found, by the hash of their short URL. The second value is a hash of the
     /// fields that the row changes, if any.
     links: HashMap<u64, (Claim, Option<NonZeroU32>)>,
-    /// If the server ignores case: the first row with a name, and a hash of its spelling there. Keyed like `names`, but
-    /// in lower case.
-    spellings: HashMap<u64, (u64, NonZeroU32)>,
+    /// The new names of an update, if the server ignores case. Keyed like `names`, but in lower case. The values are
+    /// the row's number, and hashes of its spelling and of its link's alias.
+    spellings: HashMap<u64, (u64, NonZeroU32, NonZeroU32)>,
     hasher: RandomState,
 }
 
@@ -53,13 +53,11 @@ impl Claims {
     /// Keeps a row of an update from overwriting an earlier row: if both have the same name, the first wins.
     pub(super) fn guard_earlier_rows(&mut self, row: &mut Row, unit: &str) {
         let (mut first_name_taken, mut further_name_taken) = (None, None);
-        let ignores_case = row.domains.as_ref().is_some_and(|domains| domains.ignore_case);
         for request in row.link.iter_mut().flatten().chain(&mut row.siblings) {
             let has_target = request.keeps_target() || request.target().is_some();
             let Some(alias) = request.text("alias").filter(|_| has_target && !request.must_be_new()) else { continue };
             let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
-            let other_case = ignores_case.then(|| self.take_spellings(request, row.line, unit)).and_then(Result::err);
-            let conflict = self.take_names(request, false, row.line, unit).err();
+            let conflict = self.take_names(request, request.names_in_update().collect(), row.line, unit).err();
             // A row that redirects to another row's link only adds a name to that link. Only the link's own row updates
             // the other fields, even if it comes later in the input.
             if row.pointer.is_some() || is_known && !row.shares_link {
@@ -69,7 +67,7 @@ impl Claims {
                 row.is_duplicate = !row.shares_link;
                 first_name_taken = first_name_taken.or(conflict);
             } else if row.pointer.is_none() {
-                further_name_taken = further_name_taken.or(conflict).or(other_case);
+                further_name_taken = further_name_taken.or(conflict);
             }
         }
         if let Some(cause) = first_name_taken {
@@ -80,27 +78,15 @@ impl Claims {
         }
     }
 
-    /// Keeps the request from adding a name that an earlier row has in another letter case. The error names one. It is
-    /// no conflict if the link exists: both spellings can be older than the setting.
-    fn take_spellings(&mut self, request: &mut Record, line: u64, unit: &str) -> Result<(), String> {
-        let (mut status, mut added) = (Ok(()), Vec::new());
-        for (at, name) in request.names_in_update().enumerate() {
-            let (key, own) =
-                (self.hasher.hash_one((request.text("domain"), name.to_lowercase())), self.short_hash(name));
-            let (first_line, spelling) = *self.spellings.entry(key).or_insert((line, own));
-            if spelling != own && first_line != line {
-                status = Err(format!("{unit} {first_line} has the name {} too, in another letter case", quote(name)));
-            } else if at > 0 {
-                added.push(name.to_owned());
-            }
-        }
-        status.inspect_err(|_| request.set_mode("add_names", added))
-    }
-
-    /// Claims the names that the request gives its link, which are all of them if the link `is_new`. Returns false if
-    /// an earlier row has the same link. The error is a conflict.
-    pub(super) fn take_names(&mut self, request: &Record, is_new: bool, line: u64, unit: &str) -> Result<bool, String> {
-        let names: Vec<_> = if is_new { request.link_names().collect() } else { request.names_in_update().collect() };
+    /// Claims these names for the request's link, whose alias comes first. Returns false if an earlier row has the same
+    /// link. The error is a conflict.
+    pub(super) fn take_names(
+        &mut self,
+        request: &Record,
+        names: Vec<&str>,
+        line: u64,
+        unit: &str,
+    ) -> Result<bool, String> {
         let (mut names, domain) = (names.into_iter(), request.text("domain"));
         let Some(alias) = names.next() else { return Ok(true) };
         let wanted = self.describe(request, line);
@@ -119,6 +105,27 @@ impl Claims {
             }
         }
         status
+    }
+
+    /// Claims a row's new names in any letter case. The error is a conflict. Links that exist can differ only in case,
+    /// because they can be older than the setting.
+    pub(super) fn take_spellings(&mut self, row: &Row, answers: &[Answer], unit: &str) -> Result<(), String> {
+        let mut claims = Vec::new();
+        for (request, answer) in row.requests().zip(answers).filter(|(_, answer)| answer.gives_names()) {
+            let alias = self.short_hash(request.text("alias"));
+            for name in answer.names(request).into_iter().skip(usize::from(!answer.code.is_empty())) {
+                let key = self.hasher.hash_one((request.text("domain"), name.to_lowercase()));
+                match self.spellings.get(&key) {
+                    Some(&(line, spelling, owner)) if spelling != self.short_hash(name) && owner != alias => {
+                        return Err(format!("{unit} {line} has the name {} too, in another letter case", quote(name)));
+                    }
+                    Some(_) => {}
+                    None => claims.push((key, (row.line, self.short_hash(name), alias))),
+                }
+            }
+        }
+        self.spellings.extend(claims);
+        Ok(())
     }
 
     /// Claims the existing links that a dry run has found for a row of an update. Only the server knows that two names

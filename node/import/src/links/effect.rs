@@ -86,8 +86,9 @@ impl Effect {
         let is_ignored = |(field, columns, _): &(&str, &[Field], _)| {
             row.pointer.is_none() && kept.iter().any(|it| it == field) && columns.iter().any(|it| row.has_column(*it))
         };
-        let names = ignored_names.iter().filter(|_| row.pointer.is_none());
-        let names = names.map(|name| format!("the link doesn't get the name `{name}`"));
+        let is_of_row = |name: &&String| row.pointer.as_ref().is_none_or(|own| own.link_names().any(|it| it == *name));
+        let names =
+            ignored_names.iter().filter(is_of_row).map(|name| format!("the link doesn't get the name `{name}`"));
         Self {
             kind,
             short_url,
@@ -102,6 +103,15 @@ impl Effect {
         if matches!(self.kind, EffectKind::New | EffectKind::Returned) {
             self.kind = if self.change.changed.is_empty() { EffectKind::Unchanged } else { EffectKind::Changed };
             self.change.was_deleted = false;
+        }
+    }
+
+    /// Corrects the server's answer in a dry run: an earlier row will have taken a name, so the link gets no new ones.
+    pub(super) fn lose_names(&mut self) {
+        self.change.changed.retain(|field| field != "other_names");
+        self.change.differences.retain(|it| it.field != "other_names");
+        if self.kind == EffectKind::Changed && self.change.changed.is_empty() {
+            self.kind = EffectKind::Unchanged;
         }
     }
 

@@ -80,16 +80,23 @@ impl Forecast {
         };
         let next = |_| answers.next().unwrap_or_else(|| Answer { status: 201, ..Answer::default() });
         let mut answers: Vec<Answer> = row.requests().map(next).collect();
+        if row.is_update
+            && self.options.finds_duplicates
+            && self.options.domains.ignore_case
+            && let Err(cause) = self.claims.take_spellings(row, &answers, unit)
+        {
+            return Some(Refusal::new(409, "alias-taken", cause).into());
+        }
         let is_repeat = match self.claims.take_links(row, &answers, unit) {
             Ok(is_needed) => !is_needed,
             Err(cause) => return Some(conflict(row, cause).into()),
         };
         answers.iter_mut().filter(|_| is_repeat).for_each(|answer| answer.change = Change::default());
-        let is_new = answers.first()?.code.is_empty();
+        let (is_new, names) = answers.first().map(|answer| (answer.code.is_empty(), answer.names(link)))?;
         let mut answers = answers.into_iter();
         let mut outcome = Outcome { is_repeat, ..row.outcome(answers.next()?) };
         if outcome.has_link() && self.options.finds_duplicates {
-            match self.claims.take_names(link, is_new, row.line, unit) {
+            match self.claims.take_names(link, names, row.line, unit) {
                 Ok(true) => {}
                 Ok(false) => {
                     outcome.result.iter_mut().for_each(|made| made.is_new = false);
@@ -99,14 +106,17 @@ impl Forecast {
                 Err(cause) if is_new && row.is_update && row.pointer.is_none() && !row.shares_link => {
                     outcome = Refusal::new(409, "alias-taken", cause).into();
                 }
-                Err(cause) => outcome.result = Err(conflict(row, cause)),
+                Err(cause) => {
+                    outcome.result = Err(conflict(row, cause));
+                    outcome.effects.iter_mut().for_each(Effect::lose_names);
+                }
             }
         }
         for (sibling, mut answer) in row.siblings.iter().zip(answers) {
             if outcome.has_link() {
                 if answer.problem.is_none() && self.options.finds_duplicates {
                     answer.problem =
-                        self.claims.take_names(sibling, answer.code.is_empty(), row.line, unit).err().map(taken);
+                        self.claims.take_names(sibling, answer.names(sibling), row.line, unit).err().map(taken);
                 }
                 row.add_sibling(&mut outcome, sibling, &answer);
             }

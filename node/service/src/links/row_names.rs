@@ -123,13 +123,13 @@ impl ManageLinks {
     }
 
     /// Whether a restored name is one that the link has, written as another number: pandas turns `4711` into `4711.0`.
-    /// `2.0` can be a version, so such a name counts only where it has replaced one of the link's former names.
+    /// `2.0` can be a version, so other numbers and dates count only where they have replaced one of the link's names.
     fn is_float_copy(&self, link: &Link, row: &CreateRequest, name: &Alias) -> bool {
         let number = name.as_str().strip_suffix(".0").filter(|text| text.len() > 2 && text.parse::<u64>().is_ok());
-        let is_replaced = |own: &Alias| may_save_as(own.as_str(), name.as_str()) && !row.names().contains(&own);
+        let is_replaced = |own: &Alias| may_save_as(own.as_str(), name.as_str()) && !all_names(row).contains(&own);
         !row.other_names.contains(name)
             && (number.is_some_and(|text| !self.lacks(link, &Alias::from_stored(text.to_owned())))
-                || link.naming.former_codes.iter().any(is_replaced))
+                || link.naming.former_codes.iter().chain([&self.code(link.key)]).any(is_replaced))
     }
 
     /// For a dry run of a row that finds no link: refuses it as its creation would, if one of its names is taken.
