@@ -27,6 +27,7 @@ pub mod rate;
 pub mod redirect;
 pub mod redis_key;
 pub mod resumption;
+pub mod retyping;
 pub mod search_text;
 pub mod short_domain;
 pub mod social;

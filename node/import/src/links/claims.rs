@@ -5,6 +5,7 @@ use std::hash::{BuildHasher, Hash, RandomState};
 use std::num::NonZeroU32;
 
 use serde_json::Value;
+use stint_model::domain::alias::Alias;
 use stint_model::domain::link_field::{FieldKind, LinkField};
 
 use super::answer::Answer;
@@ -114,7 +115,8 @@ impl Claims {
         for (request, answer) in row.requests().zip(answers).filter(|(_, answer)| answer.gives_names()) {
             let alias = self.short_hash(request.text("alias"));
             for name in answer.names(request).into_iter().skip(usize::from(!answer.code.is_empty())) {
-                let key = self.hasher.hash_one((request.text("domain"), name.to_lowercase()));
+                let caseless = Alias::from_stored(name.to_owned()).caseless_form();
+                let key = self.hasher.hash_one((request.text("domain"), caseless));
                 match self.spellings.get(&key) {
                     Some(&(line, spelling, owner)) if spelling != self.short_hash(name) && owner != alias => {
                         return Err(format!("{unit} {line} has the name {} too, in another letter case", quote(name)));

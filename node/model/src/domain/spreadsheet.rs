@@ -6,8 +6,6 @@
 
 /// After these characters, a spreadsheet that expects semicolons begins a new cell, even within a text.
 const CELL_ENDS: [char; 2] = [';', '\n'];
-/// How the months begin, in English and German.
-const MONTHS: &str = "jan feb mar mär apr may mai jun jul aug sep oct okt nov dec dez";
 
 /// Puts a quote before what a spreadsheet would take for a formula.
 pub fn safe(cell: &str) -> String {
@@ -45,61 +43,11 @@ pub fn unquote(cell: &str) -> String {
     parts.collect()
 }
 
-/// Whether a spreadsheet, in some locale, can read the cell `typed` as a number, a date or a truth value, and save that
-/// as `saved`. For example, `007` becomes `7`, and `1/2` becomes `01/02/27`.
-pub fn may_save_as(typed: &str, saved: &str) -> bool {
-    let (typed, saved) = (&*typed.to_lowercase(), &*saved.to_lowercase());
-    let is_truth = |words: [&str; 2]| words.contains(&typed) && words.contains(&saved);
-    is_number_of(typed, saved)
-        || is_date_of(typed, saved)
-        || is_truth(["true", "wahr"])
-        || is_truth(["false", "falsch"])
-}
-
-fn is_number_of(typed: &str, saved: &str) -> bool {
-    let typed = &*typed.strip_suffix('-').map_or_else(|| typed.to_owned(), |amount| format!("-{amount}"));
-    // Spreadsheets keep 15 digits.
-    let number = |text: &str| text.parse::<f64>().ok().map(|number| format!("{number:.14e}"));
-    let digits = |text: &str| text.replace(|c| !matches!(c, '1'..='9'), "");
-    // A point can mark thousands. Or it becomes a comma, and `2,5` then looks like a list of two names.
-    let has_notation = typed.contains(['.', 'e', '-']) && number(&typed.replace('.', "")).is_some();
-    let is_part = !saved.contains('.') && digits(typed).contains(&digits(saved));
-    number(saved).is_some() && (number(typed) == number(saved) || has_notation && (is_part || saved.contains('e')))
-}
-
-/// Whether `saved` is a date that has all numbers of `typed`, in any order, and with or without the century.
-fn is_date_of(typed: &str, saved: &str) -> bool {
-    let part = |text: &str| text.parse::<u64>().ok().filter(|_| text.len() > 1).map(|number| number % 100);
-    let Some(date) = saved.split(['/', '-', '.']).map(part).collect::<Option<Vec<_>>>() else { return false };
-    let is_month = |word: &str| word.is_empty() || MONTHS.split(' ').any(|month| word.starts_with(month));
-    let numbers: Vec<u64> = typed.split(|c: char| !c.is_ascii_digit()).filter_map(|text| text.parse().ok()).collect();
-    let is_iso = |text: &str| text.split('-').map(str::len).eq([4, 2, 2]);
-    date.len() == 3
-        && !(numbers.is_empty() || typed.parse::<u64>().is_ok() || is_iso(typed) && is_iso(saved))
-        && typed.split(|c: char| !c.is_alphabetic()).all(is_month)
-        && numbers.iter().all(|number| date.contains(&(number % 100)))
-}
-
 #[cfg(test)]
 mod tests {
     use csv::{QuoteStyle, ReaderBuilder, WriterBuilder};
 
     use super::*;
-
-    // The first list is what Calc 7.4 wrote, in English and German, with and without "Detect special numbers".
-    #[test]
-    fn a_retyped_cell_is_told_from_another_value() {
-        let retyped = "007>7 1.10>1.1 2.0>2 1.000>1 1.000>1000 12E3>12000 1e-5>1.00E-05 1.5->-1.5 true>TRUE wahr>TRUE \
-                       2026-1-5>2026-01-05 26-01-05>2026-01-05 1/2>01/02/27 mar-3>03/03/27 5.1.2026>01/05/26 \
-                       2.5>2 2.5>5 1e-5>0 1e-20>00E-20 jun5>06/05/26 1.500e3>1500000 2.500->-2500 1.23456e-7>1.23E-07";
-        let different = "7>70 001>010 1.2>1.3 1.2>2.0 1.2>1.2.1 sale>SALE true>FALSE 2026-04-06>2026-06-04 \
-                         2026>2026-01-05 sale-2026>2026-03-15 q/1>2027-01-20 may>01/05/27 3-4>01/02/27";
-        for (pairs, expected) in [(retyped, true), (different, false)] {
-            for (typed, saved) in pairs.split(' ').map(|pair| pair.split_once('>').unwrap()) {
-                assert_eq!(may_save_as(typed, saved), expected, "{typed} as {saved}");
-            }
-        }
-    }
 
     #[test]
     fn a_cell_is_never_a_formula() {

@@ -9,8 +9,8 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::link_field::LinkField;
 use stint_model::domain::permit::{Permit, WriteLinks};
+use stint_model::domain::retyping::may_save_as;
 use stint_model::domain::short_domain::{DomainId, NameSet};
-use stint_model::domain::spreadsheet::may_save_as;
 use stint_model::ports::link_store::Rename;
 
 use super::{LinkError, ManageLinks, RowMode, is_own};
