@@ -62,6 +62,17 @@ elseif kind == "bulk" then
 elseif kind == "follow" then
   load_lines("codes")
   function request() return follow(math.random(#lines)) end
+elseif kind == "head" then
+  -- Lookups without clicks.
+  load_lines("codes")
+  function request() return "HEAD" .. follow(math.random(#lines)):sub(4) end
+elseif kind == "edit" then
+  load_lines("codes")
+  math.randomseed(tonumber(round))
+  function request()
+    local body = '{"url":"https://example.com/' .. math.random(1e9) .. '"}'
+    return "PATCH" .. post("/api/v1/links/" .. lines[math.random(#lines)], "application/json", body):sub(5)
+  end
 elseif kind == "popular" then
   -- A few links get most of the clicks.
   load_lines("codes")

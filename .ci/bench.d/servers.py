@@ -172,22 +172,25 @@ def work_directory() -> Iterator[Path]:
 
 
 class Postgres(Server):
-    """One server with default durability. Each commit is on disk before it is confirmed."""
+    """One server with default durability. Each commit is on disk before it is confirmed. With `primary`, it is a
+    standby of that server."""
 
     # Disconnects all clients.
     stop_signal = signal.SIGINT
 
-    def __init__(self, work):
+    def __init__(self, work, primary=None):
         self.port = free_port()
         self.data = work / "postgres"
-        self.data.mkdir()
+        self.data.mkdir(0o700)
         as_postgres = []
         if os.geteuid() == 0:
             # Postgres refuses to run as root.
             subprocess.run(["chown", "postgres", self.data], check=True)
             as_postgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
         options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C.UTF-8"]
-        run([*as_postgres, program("initdb"), "-D", self.data, *options])
+        if primary:
+            options = ["--no-sync", "--write-recovery-conf", "--checkpoint=fast", "-d", primary.url("postgres")]
+        run([*as_postgres, program("pg_basebackup" if primary else "initdb"), "-D", self.data, *options])
         memory = os.sysconf("SC_PHYS_PAGES") * PAGE // 2**20
         settings = {
             "listen_addresses": "127.0.0.1",

@@ -1,4 +1,4 @@
-//! A TCP proxy in front of a server. A test can cut, restore, silence and slow down its connections, and move it to
+//! A TCP proxy in front of a server. A test can cut, restore, silence and delay its connections, and move it to
 //! another server, like a host name.
 
 use std::net::SocketAddr;
@@ -10,9 +10,12 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
+
+/// How many reads of one connection can be on their way in each direction.
+const IN_FLIGHT: usize = 256;
 
 /// A proxy that listens on its own port and forwards to a server.
 pub struct TcpProxy {
@@ -20,6 +23,7 @@ pub struct TcpProxy {
     /// A counter that rises with each `cut` and `restore`. It is odd while connections are cut.
     cuts: Arc<watch::Sender<u64>>,
     delay_ms: Arc<AtomicU64>,
+    accepted: Arc<AtomicU64>,
     target: Arc<AtomicU16>,
     /// The connections whose traffic is dropped, by the source port that the server sees.
     silent: Arc<Mutex<Vec<u16>>>,
@@ -36,10 +40,13 @@ impl TcpProxy {
         let (noting, slowing) = (Arc::clone(&cuts), Arc::clone(&delay_ms));
         let (target, silent) = (Arc::new(AtomicU16::new(port)), Arc::new(Mutex::new(Vec::new())));
         let (port, silenced) = (Arc::clone(&target), Arc::clone(&silent));
+        let accepted = Arc::new(AtomicU64::new(0));
+        let counting = Arc::clone(&accepted);
         let mut carrying = JoinSet::new();
         carrying.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
+                counting.fetch_add(1, Ordering::Relaxed);
                 let cut = noting.subscribe();
                 if *cut.borrow() % 2 == 1 {
                     continue;
@@ -54,11 +61,16 @@ impl TcpProxy {
                 connections.spawn(carry(far.0, near.1, cut, Arc::default(), is_silent));
             }
         });
-        Self { address, cuts, delay_ms, target, silent, _carrying: carrying }
+        Self { address, cuts, delay_ms, accepted, target, silent, _carrying: carrying }
     }
 
     pub const fn port(&self) -> u16 {
         self.address.port()
+    }
+
+    /// How many connections clients have opened so far.
+    pub fn connections(&self) -> u64 {
+        self.accepted.load(Ordering::Relaxed)
     }
 
     /// Closes all connections. New connections are closed too, until [`Self::restore`].
@@ -81,7 +93,8 @@ impl TcpProxy {
         self.silent.lock().extend(ports);
     }
 
-    /// Delays everything that is sent to the server, to simulate a slow one.
+    /// Adds `delay` to each round trip, as distance does. Messages that are sent together arrive together, and a new
+    /// connection needs one more round trip, for TCP's handshake.
     pub fn slow_down(&self, delay: Duration) {
         self.delay_ms.store(u64::try_from(delay.as_millis()).expect("it is short"), Ordering::Relaxed);
     }
@@ -95,24 +108,31 @@ async fn carry(
     is_silent: impl Fn() -> bool,
 ) {
     let began = *cut.borrow();
-    let mut bytes = vec![0; 64 << 10];
-    loop {
-        let read = tokio::select! {
-            read = from.read(&mut bytes) => read.unwrap_or(0),
-            _ = cut.wait_for(|cuts| *cuts != began) => return,
-        };
-        if read == 0 {
-            return;
+    let delay = || Duration::from_millis(delay.load(Ordering::Relaxed));
+    let connected_at = Instant::now() + delay();
+    let (sent, mut in_flight) = mpsc::channel(IN_FLIGHT);
+    let reading = async move {
+        let mut bytes = vec![0; 64 << 10];
+        while let Ok(read @ 1..) = from.read(&mut bytes).await {
+            let arrival = Instant::now().max(connected_at) + delay();
+            if !is_silent() && sent.send((arrival, bytes[..read].to_vec())).await.is_err() {
+                return;
+            }
         }
-        if is_silent() {
-            continue;
+    };
+    let writing = async move {
+        while let Some((arrival, bytes)) = in_flight.recv().await {
+            // Even a timer that is due waits for the next millisecond.
+            if arrival > Instant::now() {
+                sleep_until(arrival).await;
+            }
+            if to.write_all(&bytes).await.is_err() {
+                return;
+            }
         }
-        let delay = Duration::from_millis(delay.load(Ordering::Relaxed));
-        if !delay.is_zero() {
-            tokio::time::sleep_until(Instant::now() + delay).await;
-        }
-        if to.write_all(&bytes[..read]).await.is_err() {
-            return;
-        }
+    };
+    tokio::select! {
+        _ = async { tokio::join!(reading, writing) } => {}
+        _ = cut.wait_for(|cuts| *cuts != began) => {}
     }
 }
