@@ -27,6 +27,7 @@ mod shortcut;
 pub mod sso;
 pub mod state;
 mod streams;
+pub mod time_limits;
 pub mod visitor_limits;
 mod visitors;
 pub mod wire;

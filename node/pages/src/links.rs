@@ -40,7 +40,7 @@ const TAGS: usize = 3;
 /// How many characters of a target are sent to the browser: more than fit on one line.
 const URL_CHARACTERS: usize = 200;
 
-/// `/ui/selection` changes all links that match a filter. It is a separate route because it needs a longer timeout.
+/// `/ui/selection` changes the selected links. It is a separate route because it needs a longer timeout.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/links", get(show).post(actions::act))

@@ -95,3 +95,18 @@ async fn a_missing_tag_is_asked_for() {
         }
     }
 }
+
+#[test]
+fn nginx_waits_as_long_as_stint_for_each_long_route() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../compose/nginx/locations.conf");
+    let config = std::fs::read_to_string(file).unwrap();
+    for (route, limit) in stint_api::http::time_limits::LONG_ROUTES {
+        // nginx takes the exact location, or else the one with the longest prefix.
+        let locations = config.split("\nlocation ").filter_map(|block| block.split_once(" {\n"));
+        let matching = locations.filter(|(path, _)| *path == format!("= {route}") || route.starts_with(path));
+        let (_, block) = matching.max_by_key(|(path, _)| path.len()).unwrap();
+        let timeout = block.lines().find_map(|line| line.trim().strip_prefix("proxy_read_timeout ")?.strip_suffix(';'));
+        let timeout: jiff::SignedDuration = timeout.unwrap_or("0s").parse().unwrap();
+        assert!(timeout.unsigned_abs() >= limit, "nginx waits {timeout:#} for {route}");
+    }
+}

@@ -29,6 +29,7 @@ use super::limits::Sender;
 use super::routes::compat::yourls;
 use super::routes::docs;
 use super::state::{IdApi, RequestId};
+use super::time_limits::time_limit;
 use super::visitors::{wants_html, wants_json};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -56,18 +57,10 @@ const HOME: &str = "/";
 const REPORT: &str = "/ui/report";
 /// The form with all options of a new link.
 const NEW: &str = "/ui/new";
-/// The route for a bulk action on all links that match a filter.
-const SELECTION: &str = "/ui/selection";
-/// The routes for changing the cluster's members.
-const MEMBERS: &str = "/api/v1/cluster/members";
-const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_mins(2);
-
 /// The route for creating many links.
 pub(super) const BULK: &str = "/api/v1/links/bulk";
 /// The page that creates many links from a file or a pasted list.
 const IMPORT: &str = "/ui/import";
-/// The time limit for creating many links. Receiving the body has its own limits.
-const BULK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Only one in this many redirects is timed, sampled by the clock's nanoseconds. Each sample takes memory until it is
 /// added to the histogram.
@@ -310,17 +303,6 @@ fn elsewhere(api: &IdApi, domain: Option<&ShortDomain>, kind: ProblemKind, uri: 
         }
         ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => expired.clone(),
         _ => None,
-    }
-}
-
-/// How long a request may take until its response begins. Adding a member to the cluster may take longer, because the
-/// member first has to catch up.
-fn time_limit(api: &IdApi, route: &str) -> Duration {
-    let limit = api.settings.request_timeout;
-    match route {
-        BULK | IMPORT | SELECTION => limit.max(BULK_TIMEOUT),
-        route if route.starts_with(MEMBERS) => limit.max(MEMBER_CHANGE_TIMEOUT),
-        _ => limit,
     }
 }
 

@@ -9,18 +9,21 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
-use futures_util::{StreamExt as _, stream};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::session::Session;
 use stint_api::http::state::Api;
+use stint_api::http::time_limits::Deadline;
 use stint_api::http::wire::links::DisabledBody;
 use stint_api::problem::links::refused;
 use stint_model::domain::label::Tags;
 use stint_model::domain::permit::{Administer, ReadLinks, WriteLinks};
 use stint_model::ports::link_store::Expected;
 use stint_service::links::{Adjustment, LinkError};
+use tokio::time::{Instant, timeout_at};
 use url::form_urlencoded::{self, Serializer};
 
 use self::outcome::Outcome;
@@ -79,6 +82,7 @@ enum Action {
 /// Applies the form's action to the selected links, and returns to the page with the form.
 pub(super) async fn act(
     State(api): State<Arc<Api>>,
+    deadline: Deadline,
     CheckedForm { session, mut form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
     session.permit::<WriteLinks>()?;
@@ -93,7 +97,7 @@ pub(super) async fn act(
     if form.must_ask(ticked) {
         return ask::ask(&api, &session, form, last_deletion).await;
     }
-    let outcome = form.apply_to_all(&api, &session).await?;
+    let outcome = form.apply_to_all(&api, &session, deadline).await?;
     let end = match (outcome.first_problem(), form.version) {
         (Some(problem), Some(seen)) if problem.kind() == ProblemKind::LinkChanged && form.single.is_some() => {
             format!("?seen={seen}#change")
@@ -109,6 +113,10 @@ pub(super) async fn act(
         (None, _) => "#done".to_owned(),
     };
     Ok(Redirect::to(&format!("{}{end}", form.back(&api))).into_response())
+}
+
+fn ends_action(problem: &Problem) -> bool {
+    problem.is_guess() || problem.kind().status().is_server_error()
 }
 
 impl ActionForm {
@@ -145,9 +153,10 @@ impl ActionForm {
         format!("{base}/ui/{page}?{}", Serializer::new(String::new()).extend_pairs(list).finish())
     }
 
-    /// Applies the action to each selected link. Stops at a server error, and at an unknown or foreign code, which
-    /// counts against the rate limit on guesses.
-    async fn apply_to_all(&self, api: &Api, session: &Session) -> Result<Outcome, Problem> {
+    /// Applies the action to each selected link. Stops at the deadline, at a server error, and at an unknown or foreign
+    /// code, which counts against the rate limit on guesses. Changes that have begun are finished first, so that the
+    /// reported number is exact.
+    async fn apply_to_all(&self, api: &Api, session: &Session, deadline: Deadline) -> Result<Outcome, Problem> {
         let adjustment = self.adjustment()?;
         if adjustment.is_some() {
             session.permit::<ReadLinks>()?;
@@ -156,19 +165,28 @@ impl ActionForm {
         // Transfers to another team are sequential too: each checks the owners of other links, which a concurrent
         // transfer could change.
         let at_once = if self.all.is_some() && self.action != Action::HandOver { AT_ONCE } else { 1 };
-        let applying =
-            stream::iter(0..self.code.len()).map(|at| self.apply(api, session, adjustment.as_ref(), &self.code[at]));
-        let (mut results, mut outcome) = (applying.buffered(at_once), Outcome::default());
-        for code in &self.code {
-            match results.next().await {
-                Some(Err(problem)) if problem.is_guess() || problem.kind().status().is_server_error() => {
-                    return Err(outcome.stopped(self, code, problem));
+        let adjustment = adjustment.as_ref();
+        let mut codes = self.code.iter();
+        let mut running = FuturesOrdered::new();
+        let mut outcome = Outcome::default();
+        let mut stopped_at = None;
+        loop {
+            if stopped_at.is_none() && Instant::now() < deadline.last_start {
+                for code in codes.by_ref().take(at_once - running.len()) {
+                    running.push_back(async move { (code, self.apply(api, session, adjustment, code).await) });
                 }
-                Some(result) => outcome.add(code, result),
-                None => {}
+            }
+            let Ok(Some((code, result))) = timeout_at(deadline.answer_by, running.next()).await else { break };
+            match result {
+                Err(problem) if stopped_at.is_none() && ends_action(&problem) => stopped_at = Some((code, problem)),
+                result => outcome.add(code, result),
             }
         }
-        Ok(outcome)
+        match stopped_at {
+            Some((code, problem)) => Err(outcome.stopped(self, code, problem, running.len())),
+            None if codes.len() + running.len() > 0 => Err(outcome.timed_out(self, running.len())),
+            None => Ok(outcome),
+        }
     }
 
     fn adjustment(&self) -> Result<Option<Adjustment>, Problem> {

@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::Response;
-use stint_api::http::error::Problem;
+use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::format::{number, sentence};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
@@ -56,19 +56,32 @@ impl Outcome {
     }
 
     /// The problem that stops the action at the link with this code. It also says how far the action got.
-    pub(super) fn stopped(&self, form: &ActionForm, code: &str, problem: Problem) -> Problem {
+    pub(super) fn stopped(&self, form: &ActionForm, code: &str, problem: Problem, unfinished: usize) -> Problem {
         if form.code.len() == 1 {
             return problem;
         }
+        let code: String = code.chars().take(64).collect();
+        let detail = format!("this stopped at `{code}`: {}. {}", problem.detail(), self.progress(form, unfinished));
+        problem.saying(detail)
+    }
+
+    /// The problem of an action that has run out of time.
+    pub(super) fn timed_out(&self, form: &ActionForm, unfinished: usize) -> Problem {
+        let all = links(form.code.len() as u64);
+        let progress = self.progress(form, unfinished);
+        let detail = format!("there wasn’t enough time for {all}. {progress}. Repeat the action to change the rest");
+        Problem::new(ProblemKind::TimedOut, detail)
+    }
+
+    /// Such as `Until then, 60 links were tagged`. `unfinished` changes have begun, but their result is unknown.
+    fn progress(&self, form: &ActionForm, unfinished: usize) -> String {
         let quoted: Vec<_> = self.problems.iter().take(QUOTED).map(|(code, _)| format!("`{code}`")).collect();
         let failed = match self.failed {
             0 => String::new(),
             count => format!(", and {} failed, such as {}", number(count), quoted.join(", ")),
         };
-        let (code, done): (String, _) = (code.chars().take(64).collect(), were(self.done));
-        let detail =
-            format!("this stopped at `{code}`: {}. Before it, {done} {}{failed}", problem.detail(), form.words().2);
-        problem.saying(detail)
+        let perhaps = if unfinished > 0 { format!(" (perhaps {unfinished} more)") } else { String::new() };
+        format!("Until then, {} {}{perhaps}{failed}", were(self.done), form.words().2)
     }
 
     pub(super) async fn page(&self, api: &Api, session: &Session, form: &ActionForm, status: StatusCode) -> Response {
