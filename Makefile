@@ -10,7 +10,7 @@ WITHOUT_SERVERS = --skip postgres --skip redis --skip conformance::fallback --sk
 SLOW = every_seed_keeps_every_invariant _of_each_release_ _of_each_earlier_release_ \
 	$(patsubst %,accidents::%::,diagnosis half_restored large_rows losses postgres stuck_log) \
 	$(patsubst %,cluster::%::,clocks health identity lost members older_data settings sickness tls) \
-	$(patsubst %,data_path::%::,changes connecting managed privileges redis_services refusals shared_cache shared_redis slow sources stuck timelines)
+	$(patsubst %,data_path::%::,changes connecting distance edits managed privileges redis_services refusals replicas shared_cache shared_redis slow sources stuck timelines)
 # These tests often wait for servers, so more of them run at once than there are cores. Still more would be no faster.
 # `test-interop` runs one test for each core, because a browser or the clients in five languages keep several
 # processes busy.

@@ -15,7 +15,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::batch::batch_size::BatchSize;
@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::plan::{Plan, Speed, pause_after};
 use super::subchunks::MAX_COST;
-use super::writer::{WriteError, in_time};
+use super::writer::{WriteError, in_time, with_extra_time};
 
 /// How long the counting lease lasts unless it is renewed. If its holder is killed, another node takes over after this
 /// time.
@@ -48,6 +48,8 @@ const LIST_EVERY: Duration = Duration::from_secs(1);
 const ESTIMATE_EVERY: Duration = Duration::from_secs(3);
 /// How long a node continues to count clicks during shutdown. The remaining clicks stay in the database's queue.
 const LAST_ROUND: Duration = Duration::from_secs(2);
+/// The round trips for opening a connection and preparing its statements, which may precede a transaction.
+const SETUP_ROUND_TRIPS: u32 = 30;
 const BATCHES_PER_OWNER: u32 = 100_000;
 /// The limit on one owner's queued clicks, in bytes of `Count::cost`: several million counts. The excess is dropped
 /// once the statistics are [`OVERDUE`].
@@ -226,8 +228,9 @@ impl Counter {
         while !plan.is_done() && began.elapsed() < LONGEST_ROUND && self.has_lease().await? {
             let (ids, cost) = plan.take(self.batch_size.size(), self.largest_transaction());
             let started = Instant::now();
-            if self.count(&ids).await {
-                self.batch_size.succeeded(cost, started.elapsed());
+            if let Some(Counted { overhead, .. }) = self.count(&ids).await {
+                self.batch_size.set_aim(self.queue.transaction_time().usual);
+                self.batch_size.succeeded(cost, started.elapsed().saturating_sub(overhead));
                 speed.add(cost, started.elapsed());
                 // Update the metric for the queue's delay during the round too.
                 self.look().await?;
@@ -282,17 +285,18 @@ impl Counter {
         Ok(())
     }
 
-    /// Runs one transaction, and returns whether it succeeded.
-    async fn count(&mut self, ids: &[i64]) -> bool {
-        let counted = in_time(self.queue.count_batches(ids)).await;
+    /// Runs one transaction. Returns `None` if it has failed.
+    async fn count(&mut self, ids: &[i64]) -> Option<Counted> {
+        let setup = SETUP_ROUND_TRIPS * self.queue.round_trip();
+        let counted = with_extra_time(setup, self.queue.count_batches(ids)).await;
         match &counted {
-            Ok(clicks) => self.metrics.counted.increment(*clicks),
+            Ok(counted) => self.metrics.counted.increment(counted.clicks),
             Err(error) => {
                 self.report(error);
                 self.retries.extend(ids.chunks(ids.len().div_ceil(2)).map(<[i64]>::to_vec));
             }
         }
-        counted.is_ok()
+        counted.ok()
     }
 
     async fn drop_excess(&self) -> Result<(), WriteError> {

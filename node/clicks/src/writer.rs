@@ -20,6 +20,9 @@ use super::subchunks::{MAX_COST, cost_of_chunk};
 /// The size of a transaction, in bytes of `Count::cost`. Transactions must be short, because they block other clicks,
 /// and in SQLite all other writes.
 const BATCH_SIZE: BatchSize = BatchSize::new(4 * MAX_COST, 32 * MAX_COST, Duration::from_millis(200));
+/// The most round trips that a transaction of any size needs: four, two more on a new connection, and one to confirm
+/// the commit. Their time doesn't make batches smaller.
+const ROUND_TRIPS: u32 = 7;
 /// How long a transaction may take before it is given up. Its result is then unknown.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// If this many chunks have failed, the database is probably down. Further clicks then stay in Redis or in memory.
@@ -104,7 +107,8 @@ impl<T: Send + Sync> Writer<T> {
         match in_time(self.queue.enqueue(&chunks, self.clock.stamp())).await {
             Ok(()) => {
                 self.appended.notify_one();
-                self.batch_size.succeeded(chunks.iter().map(cost_of_chunk).sum(), started.elapsed());
+                let took = started.elapsed().saturating_sub(ROUND_TRIPS * self.queue.round_trip());
+                self.batch_size.succeeded(chunks.iter().map(cost_of_chunk).sum(), took);
                 Ok(labels)
             }
             Err(error) => {
@@ -140,5 +144,13 @@ impl<T: Send + Sync> Writer<T> {
 
 /// Gives a transaction up if it takes too long.
 pub(super) async fn in_time<R>(transaction: impl Future<Output = Result<R, StoreError>>) -> Result<R, WriteError> {
-    Ok(timeout(TIMEOUT, transaction).await.map_err(|_| WriteError::TimedOut)??)
+    with_extra_time(Duration::ZERO, transaction).await
+}
+
+/// Like [`in_time`], for a transaction that may need `extra` time before it begins.
+pub(super) async fn with_extra_time<R>(
+    extra: Duration,
+    transaction: impl Future<Output = Result<R, StoreError>>,
+) -> Result<R, WriteError> {
+    Ok(timeout(TIMEOUT + extra, transaction).await.map_err(|_| WriteError::TimedOut)??)
 }

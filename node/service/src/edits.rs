@@ -1,15 +1,27 @@
 //! Writes edits of links to the store and to the caches.
+//!
+//! Edits of different links can overlap. Edits of one link run in the order of their arrival. A worker runs them all,
+//! so that the caches are updated even if the caller stops waiting after the commit.
 
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use stint_idgen::Key;
 use stint_model::domain::link::Link;
+use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::link_store::{Edit, EditRefusal, Editor, LinkStore, StoreError};
 use stint_model::ports::spawn::Spawn;
-use stint_tasks::batch::{BatchError, Batcher};
+use stint_tasks::batch::BatchError;
 use stint_tasks::shares::{Shares, Sizes};
+use tokio::sync::{mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
 
 use super::tiers::Tiers;
+
+/// How many edits may be queued or running. Further edits wait.
+const SHARES: Sizes = Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 };
 
 /// The result of an edit: the link's newest version, or why the edit changed nothing.
 type Edited = Result<Result<Arc<Link>, EditRefusal>, StoreError>;
@@ -17,20 +29,41 @@ type Edited = Result<Result<Arc<Link>, EditRefusal>, StoreError>;
 /// The queue of edits.
 #[derive(Debug)]
 pub struct Edits {
-    queue: Batcher<(Editor, Key, Edit), Edited>,
-    /// Limits the queued edits per owner, because each edit is a transaction of its own. Further edits wait.
+    queue: mpsc::Sender<QueuedEdit>,
+    /// Limits the queued edits per owner, because each edit is a transaction of its own.
     shares: Shares,
 }
 
+struct QueuedEdit {
+    by: Editor,
+    key: Key,
+    edit: Edit,
+    reply: oneshot::Sender<Edited>,
+}
+
+/// An edit whose transaction has ended, and which the shared cache doesn't know yet.
+struct StoredEdit {
+    key: Key,
+    edited: Edited,
+    /// The version for the caches, which includes all changes up to `as_of`.
+    newest: Option<Arc<Link>>,
+    as_of: FeedPosition,
+    reply: oneshot::Sender<Edited>,
+}
+
+struct Worker {
+    store: Arc<dyn LinkStore>,
+    tiers: Tiers,
+    max_concurrent: usize,
+}
+
 impl Edits {
-    /// Starts the worker.
-    pub fn start(store: Arc<dyn LinkStore>, tiers: Tiers, spawn: &dyn Spawn) -> Self {
-        let (queue, worker) = Batcher::new(spawn.stopping(), 1, move |edits| {
-            let (store, tiers) = (Arc::clone(&store), tiers.clone());
-            async move { Ok(make_edits(&*store, &tiers, edits).await) }
-        });
-        spawn.spawn("link editor", Box::pin(worker));
-        Self { queue, shares: Shares::new("changes", Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 }) }
+    /// Starts the worker, which runs up to `max_concurrent` transactions at the same time.
+    pub fn start(store: Arc<dyn LinkStore>, tiers: Tiers, max_concurrent: usize, spawn: &dyn Spawn) -> Self {
+        let (queue, arrivals) = mpsc::channel(SHARES.total as usize);
+        let worker = Worker { store, tiers, max_concurrent };
+        spawn.spawn("link editor", Box::pin(worker.run(arrivals, spawn.stopping())));
+        Self { queue, shares: Shares::new("changes", SHARES) }
     }
 
     /// Edits a link. Waits first if the owner's share of the queue is full.
@@ -41,29 +74,63 @@ impl Edits {
         edit: Edit,
     ) -> Result<Result<Arc<Link>, EditRefusal>, BatchError> {
         let _permit = self.shares.take(link.owner.into(), 1).await;
-        Ok(self.queue.submit((by, link.key, edit)).await??)
+        let (reply, edited) = oneshot::channel();
+        self.queue.send(QueuedEdit { by, key: link.key, edit, reply }).await.map_err(|_| BatchError::Stopping)?;
+        Ok(edited.await.map_err(|_| BatchError::Stopping)??)
     }
 }
 
-/// Makes edits one after the other, and updates the caches after each. This runs in its own worker, so that the caches
-/// are updated even if the caller stops waiting after the commit.
-pub(crate) async fn make_edits(store: &dyn LinkStore, tiers: &Tiers, edits: Vec<(Editor, Key, Edit)>) -> Vec<Edited> {
-    let as_of = tiers.position();
-    let mut outcomes = Vec::with_capacity(edits.len());
-    let mut noted = Vec::new();
-    for (by, key, edit) in edits {
-        let edited = store.edit_as(by, key, edit).await.map(|edited| edited.map(Arc::new));
+impl Worker {
+    /// After `stop` is cancelled, finishes the queued edits and ends.
+    async fn run(self, mut arrivals: mpsc::Receiver<QueuedEdit>, stop: CancellationToken) {
+        let mut waiting = VecDeque::<QueuedEdit>::new();
+        let mut busy_links = HashSet::new();
+        let mut storing = FuturesUnordered::new();
+        let mut sharing = FuturesUnordered::new();
+        loop {
+            // An edit whose caller has gone doesn't begin. So the shares also limit the length of `waiting`.
+            waiting.retain(|queued| !queued.reply.is_closed());
+            while storing.len() < self.max_concurrent
+                && let Some(position) = waiting.iter().position(|queued| !busy_links.contains(&queued.key))
+                && let Some(next) = waiting.remove(position)
+            {
+                busy_links.insert(next.key);
+                storing.push(self.store(next));
+            }
+            tokio::select! {
+                Some(queued) = arrivals.recv() => waiting.push_back(queued),
+                Some(stored) = storing.next() => {
+                    busy_links.remove(&stored.key);
+                    sharing.push(self.share(stored));
+                }
+                Some(()) = sharing.next() => {}
+                () = stop.cancelled(), if !arrivals.is_closed() => arrivals.close(),
+                // Even if all senders are gone, wait for `stop`: a task that ends early counts as failed.
+                else => return stop.cancelled().await,
+            }
+        }
+    }
+
+    /// Runs the transaction, and updates the cache in this node's memory.
+    async fn store(&self, QueuedEdit { by, key, edit, reply }: QueuedEdit) -> StoredEdit {
+        let as_of = self.tiers.position();
+        let edited = self.store.edit_as(by, key, edit).await.map(|edited| edited.map(Arc::new));
         // After an error, the edit may have been made or not. Read the link, so that the cache has the current version.
         let newest = match &edited {
             Ok(link) => link.clone().ok(),
-            Err(_) => store.find(key).await.unwrap_or_default().map(Arc::new),
+            Err(_) => self.store.find(key).await.unwrap_or_default().map(Arc::new),
         };
-        if let Some(link) = newest {
-            tiers.local().note_change(&link);
-            noted.push(link);
+        if let Some(link) = &newest {
+            self.tiers.local().note_change(link);
         }
-        outcomes.push(edited);
+        StoredEdit { key, edited, newest, as_of, reply }
     }
-    tiers.note_changes(&noted, as_of).await;
-    outcomes
+
+    /// Updates the shared cache, and answers the caller. The next transaction doesn't wait for this.
+    async fn share(&self, stored: StoredEdit) {
+        if let Some(link) = &stored.newest {
+            self.tiers.share_change(link, stored.as_of).await;
+        }
+        drop(stored.reply.send(stored.edited));
+    }
 }

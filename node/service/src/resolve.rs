@@ -1,5 +1,5 @@
 //! Finds the link for a code or alias. It looks in the node's memory, the shared cache, a replica and the primary, in
-//! this order. Concurrent requests for the same link share one read.
+//! this order, but a distant replica comes last. Concurrent requests for the same link share one read.
 //!
 //! **Invariant: an acknowledged link never gets a 404, and after this node has learned of a change, it never returns an
 //! older version.** (If a promoted replica lacks transactions, their links and changes are lost.) It learns of its own
@@ -24,8 +24,9 @@ use stint_model::domain::short_domain::{DomainId, Place};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::link_store::{LinkStore, StoreError, VisitOutcome};
+use stint_model::ports::link_store::{LinkStore, NEXT_SERVER_AFTER, Replicas, StoreError, VisitOutcome};
 use stint_tasks::batch::{BatchError, Batcher};
+use stint_tasks::hedge::hedge;
 
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};
@@ -201,7 +202,9 @@ impl ResolveLinks {
 
     async fn read_latest(&self, key: Key) -> Result<Option<Link>, StoreError> {
         match self.store.find(key).await {
-            Err(error) if error.retryable() => self.store.find_on_replica(key).await?.ok_or(error).map(Some),
+            Err(error) if error.retryable() => {
+                self.store.find_on_replica(key, Replicas::All).await.ok_or(error).map(Some)
+            }
             found => found,
         }
     }
@@ -243,32 +246,31 @@ impl ResolveLinks {
         // Get the node's position in the change record first, so that the link read below includes all changes up to
         // it.
         let as_of = self.tiers.position();
-        // Without a position in the change record, nothing shows how old the replica's version is.
-        if as_of.is_known()
-            && let Some(found) = self.read_replica(key, as_of).await
-        {
+        if !as_of.is_known() {
+            // Nothing shows how old a replica's version is. It is only better than an error.
+            return match self.read_primary(key, as_of).await {
+                Err(error) => self.read_replica(key, as_of, Replicas::All).await.map(Some).ok_or(error),
+                found => found,
+            };
+        }
+        if let Some(found) = self.read_replica(key, as_of, Replicas::Near).await {
             return Ok(Some(found));
         }
-        match self.store.find(key).await {
-            Ok(Some(link)) => {
-                let link = Arc::new(link);
-                self.tiers.remember(&link, as_of);
-                Ok(Some((link, self.store_tier())))
-            }
-            // Don't cache this, because another node may create the link at any moment.
-            Ok(None) => Ok(None),
-            // The primary is unreachable and the change record was never read. An old version from a replica is then
-            // better than an error.
-            Err(error) if self.tiers.has_other_nodes() && !as_of.is_known() => {
-                self.read_replica(key, as_of).await.map(Some).ok_or(error)
-            }
-            Err(error) => Err(error),
-        }
+        let distant = async { self.read_replica(key, as_of, Replicas::Distant).await.map(Some) };
+        // Boxed, so that the future of a cached redirect stays small.
+        Box::pin(hedge(self.read_primary(key, as_of), NEXT_SERVER_AFTER, distant)).await
+    }
+
+    async fn read_primary(&self, key: Key, as_of: FeedPosition) -> Outcome {
+        // A missing link isn't cached, because another node may create it at any moment.
+        let Some(link) = self.store.find(key).await?.map(Arc::new) else { return Ok(None) };
+        self.tiers.remember(&link, as_of);
+        Ok(Some((link, self.store_tier())))
     }
 
     /// Reads a link from a replica, unless the replica's version is outdated.
-    async fn read_replica(&self, key: Key, as_of: FeedPosition) -> Option<(Arc<Link>, Tier)> {
-        let link = Arc::new(self.store.find_on_replica(key).await.ok()??);
+    async fn read_replica(&self, key: Key, as_of: FeedPosition, among: Replicas) -> Option<(Arc<Link>, Tier)> {
+        let link = Arc::new(self.store.find_on_replica(key, among).await?);
         // A version that passes this check includes every change up to `as_of`, because the cache remembers the link's
         // new version (its floor) for every change that a usable replica could still lack.
         if link.version < self.tiers.local().floor(key) {

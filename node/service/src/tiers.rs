@@ -120,15 +120,12 @@ impl Tiers {
         }
     }
 
-    /// Records committed changes in the shared cache, stores the new versions there, and tells the other nodes.
-    pub(super) async fn note_changes(&self, links: &[Arc<Link>], as_of: FeedPosition) {
-        let Some(shared) = self.shared_at(as_of).filter(|_| !links.is_empty()) else { return };
-        let changes: Vec<_> = links.iter().map(|link| (link.key, link.version)).collect();
-        // If this fails, it does no harm: every node also records these changes when it reads the change record.
-        shared.note_changes(as_of.timeline, &changes).await;
-        for link in links {
-            shared.put_link(link, as_of);
-        }
+    /// Records a committed change in the shared cache, stores the new version there, and tells the other nodes.
+    pub(super) async fn share_change(&self, link: &Arc<Link>, as_of: FeedPosition) {
+        let Some(shared) = self.shared_at(as_of) else { return };
+        // If this fails, it does no harm: every node also records the change when it reads the change record.
+        shared.note_changes(as_of.timeline, &[(link.key, link.version)]).await;
+        shared.put_link(link, as_of);
         shared.announce();
     }
 

@@ -105,6 +105,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
         link_keys: ids,
         tiers: Tiers::local_only(local_cache(config, &runtime)),
         write_batches: 1,
+        concurrent_edits: 1,
         connections: READERS,
         clicks: &config.clicks,
         click_stream: None,

@@ -60,6 +60,8 @@ pub(super) struct LinkParts<'a> {
     pub(super) tiers: Tiers,
     /// How many batches of new links may be written at the same time.
     pub(super) write_batches: usize,
+    /// How many links may be edited at the same time.
+    pub(super) concurrent_edits: usize,
     /// How many connections to the database the node can have.
     pub(super) connections: u32,
     pub(super) clicks: &'a ClicksConfig,
@@ -139,7 +141,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     let visits = writers::of_visits(store(), background);
     let resolve = ResolveLinks::new(store(), tiers.clone(), codec.clone(), visits, settings.ignore_case, clock());
     let resolve = Arc::new(resolve);
-    let edits = Arc::new(Edits::start(store(), tiers.clone(), background));
+    let edits = Arc::new(Edits::start(store(), tiers.clone(), links.concurrent_edits, background));
     let passwords = Passwords::new(entropy());
     let reads = Arc::new(LongReads::new(links.connections));
     let create = Arc::new(CreateLinks {

@@ -12,6 +12,7 @@ mod create;
 mod fence;
 mod intake;
 mod links;
+mod lookups;
 mod migration;
 mod older_nodes;
 mod portable;
@@ -33,14 +34,13 @@ use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::spawn::Spawn;
-use stint_tasks::batch::Batcher;
+use tokio::sync::RwLock;
 
 use self::connection::{PoolerError, is_broken, is_pooler_error, was_rolled_back};
 pub use self::intake::{Intake, Record};
-use self::links::{read_aliases, read_links};
+use self::lookups::Lookups;
 pub use self::migration::{MigrateError, MigrateReport, migrate, migrate_primary};
 pub use self::schema::{SchemaError, check_schema};
 use self::servers::Servers;
@@ -52,24 +52,19 @@ type PgTransaction = Transaction<'static, Postgres>;
 #[derive(Clone, Debug)]
 pub struct PgStore {
     servers: Arc<Servers>,
-    /// Reads links from the primary. Concurrent lookups are batched into one statement.
-    links: Batcher<Key, Option<Link>>,
-    /// Reads the keys of aliases from the primary. Concurrent lookups are batched into one statement.
-    aliases: Batcher<Alias, Option<Key>>,
+    links: Lookups<Key>,
+    aliases: Lookups<Alias>,
+    /// Edits that may overlap share this lock. An edit that must run alone on this node takes it exclusively.
+    editing: Arc<RwLock<()>>,
     streak: Arc<create::Streak>,
 }
 
 impl PgStore {
     /// A store on `servers`, with workers that `spawn` starts. The schema must be checked before the store is used.
     pub fn new(servers: Arc<Servers>, spawn: &dyn Spawn) -> Self {
-        let reading = Arc::clone(&servers);
-        let (links, worker) = Batcher::new(spawn.stopping(), 1, move |keys| read_links(Arc::clone(&reading), keys));
-        spawn.spawn("link reader", Box::pin(worker));
-        let reading = Arc::clone(&servers);
-        let (aliases, worker) =
-            Batcher::new(spawn.stopping(), 1, move |aliases| read_aliases(Arc::clone(&reading), aliases));
-        spawn.spawn("alias reader", Box::pin(worker));
-        Self { servers, links, aliases, streak: Arc::default() }
+        let links = Lookups::start(&servers, spawn);
+        let aliases = Lookups::start(&servers, spawn);
+        Self { servers, links, aliases, editing: Arc::default(), streak: Arc::default() }
     }
 
     /// This database as an implementation of each storage trait.

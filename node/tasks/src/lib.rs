@@ -2,10 +2,12 @@
 //!
 //! - [`lifecycle`]: starts background tasks, handles signals, and shuts down gracefully. Begin here.
 //! - [`batch`]: combines concurrent requests into one transaction or command.
+//! - [`hedge`]: asks a second server if the first fails or is slow.
 //! - [`shares`]: limits how much of a resource each client can use at a time.
 //! - [`cleanup`]: regularly deletes expired data, in batches.
 
 pub mod batch;
 pub mod cleanup;
+pub mod hedge;
 pub mod lifecycle;
 pub mod shares;

@@ -49,7 +49,7 @@ impl ClickQueue for SimulatedQueue {
         Ok(self.seen.lock().waiting.values().map(|(batch, _)| *batch).collect())
     }
 
-    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+    async fn count_batches(&self, ids: &[i64]) -> Result<Counted, StoreError> {
         let mut by_partition = BTreeMap::<i32, f64>::new();
         for id in ids {
             *by_partition.entry(self.seen.lock().waiting[id].0.partition).or_default() += 1.0;
@@ -61,7 +61,7 @@ impl ClickQueue for SimulatedQueue {
         seen.longest_delay = seen.longest_delay.max(delay);
         seen.longest_transaction = seen.longest_transaction.max(time);
         seen.time_counting += time;
-        Ok(ids.len() as u64)
+        Ok(Counted { clicks: ids.len() as u64, overhead: Duration::ZERO })
     }
 
     fn transaction_time(&self) -> TransactionTime {

@@ -57,13 +57,22 @@ pub struct Backlog {
     pub newest: i64,
 }
 
-/// How long a transaction that counts clicks may take.
+/// How long a transaction that counts clicks may take, without its [overhead](Counted::overhead).
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionTime {
     pub usual: Duration,
     /// The limit if more time lets one transaction count a whole partition (a fixed subset of an owner's links). At
     /// least 1.5 times `usual`.
     pub longest: Duration,
+}
+
+/// The result of a transaction that counts clicks.
+#[derive(Clone, Copy, Debug)]
+pub struct Counted {
+    /// The clicks of the batches that were still waiting.
+    pub clicks: u64,
+    /// The time that a smaller transaction would have taken too: for connecting, and for round trips to the database.
+    pub overhead: Duration,
 }
 
 /// Keeps clicks until they are counted. A call that fails may have had its effect, and can safely be repeated.
@@ -87,11 +96,16 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     /// The oldest batches of each owner.
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError>;
 
-    /// Moves these batches into the statistics, in one transaction. Returns the clicks of those that were still waiting.
-    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError>;
+    /// Moves these batches into the statistics, in one transaction.
+    async fn count_batches(&self, ids: &[i64]) -> Result<Counted, StoreError>;
 
     /// How long [`ClickQueue::count_batches`] may take without holding up other work.
     fn transaction_time(&self) -> TransactionTime;
+
+    /// The round-trip time to the database.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Deletes the newest batches of each owner whose batches together cost more than `max_cost`. Returns the number of
     /// dropped clicks.

@@ -5,6 +5,7 @@ mod editor;
 
 use std::error::Error;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use stint_idgen::{Key, Lane};
@@ -276,6 +277,20 @@ pub struct ListQuery {
     pub limit: usize,
 }
 
+/// How long a read waits for one database server before it asks another. The health checks notice a server that hangs
+/// only seconds later.
+pub const NEXT_SERVER_AFTER: Duration = Duration::from_millis(500);
+
+/// Which replicas may answer a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replicas {
+    /// Those that aren't much farther away than the primary. Lookups ask them before the primary.
+    Near,
+    /// The others. Lookups ask them only if the primary fails or is slow.
+    Distant,
+    All,
+}
+
 /// Stores links. All changes are durable when the method returns.
 #[async_trait]
 pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
@@ -296,8 +311,8 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// Reads the link from a replica, which can lag behind. The result may be an older version. `None` doesn't mean
     /// that the link doesn't exist.
-    async fn find_on_replica(&self, key: Key) -> Result<Option<Link>, StoreError> {
-        self.find(key).await
+    async fn find_on_replica(&self, _key: Key, _among: Replicas) -> Option<Link> {
+        None
     }
 
     /// Looks up the link key for an alias that can't be decoded like a generated code.

@@ -97,9 +97,12 @@ impl LinkStore for GatedStore {
         answer
     }
 
-    async fn find_on_replica(&self, key: Key) -> Result<Option<Link>, StoreError> {
+    async fn find_on_replica(&self, key: Key, among: Replicas) -> Option<Link> {
+        if among == Replicas::Distant {
+            return None;
+        }
         self.copy_reads.fetch_add(1, Ordering::Relaxed);
-        Ok(self.copies.lock().get(&key).cloned())
+        self.copies.lock().get(&key).cloned()
     }
 
     async fn find_requests(&self, _: OwnerId, _: Vec<String>) -> Result<Vec<EarlierRequest>, StoreError> {
@@ -117,6 +120,7 @@ impl LinkStore for GatedStore {
     }
 
     async fn edit_as(&self, _: Editor, key: Key, _: Edit) -> Result<Result<Link, EditRefusal>, StoreError> {
+        drop(self.gate.acquire().await.expect("the semaphore is never closed"));
         let mut links = self.links.lock();
         let Some(link) = links.get_mut(&key) else { return Ok(Err(EditRefusal::NotApplicable)) };
         (link.version, link.content) = (link.version + 1, None);

@@ -25,6 +25,22 @@ const BETWEEN_TRIES: Duration = Duration::from_millis(250);
 /// answered yet.
 const QUIET_FOR: Duration = Duration::from_secs(2);
 
+/// How long startup waits for the checks before it continues without them, if the primary is near or missing.
+const CHECKED_WITHIN: Duration = Duration::from_secs(3);
+/// Finding the primary and checking it take fewer round trips than this.
+const ROUND_TRIPS: u32 = 120;
+const LONGEST_WAIT: Duration = Duration::from_secs(25);
+
+/// Returns when startup should no longer wait for the checks. They get the time for their round trips only while a
+/// primary answers and isn't refused, because otherwise they make no progress.
+pub(super) async fn overdue(servers: &Servers) {
+    let started = Instant::now();
+    sleep(CHECKED_WITHIN).await;
+    while started.elapsed() < LONGEST_WAIT.min(CHECKED_WITHIN + ROUND_TRIPS * servers.round_trip()) {
+        sleep(BETWEEN_TRIES).await;
+    }
+}
+
 /// The startup checks of the database and of the sources of link keys.
 #[derive(Debug)]
 pub(super) struct StartChecks {

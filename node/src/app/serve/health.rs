@@ -15,7 +15,10 @@ use crate::app::known_servers::LinkStorage;
 
 /// The health check for the Postgres servers.
 #[derive(Debug)]
-struct Database(Arc<Servers>);
+struct Database {
+    servers: Arc<Servers>,
+    keys: Arc<DeferredKeys>,
+}
 
 /// The health check for Redis.
 #[derive(Debug)]
@@ -30,8 +33,14 @@ pub(super) struct SharedStorage {
 }
 
 /// The health of a node with these servers.
-pub(super) fn health(servers: &Arc<Servers>, redis: Option<&RedisServer>, allocators: Option<Allocators>) -> Health {
-    let mut components: Vec<Arc<dyn Component>> = vec![Arc::new(Database(Arc::clone(servers)))];
+pub(super) fn health(
+    servers: &Arc<Servers>,
+    keys: &Arc<DeferredKeys>,
+    redis: Option<&RedisServer>,
+    allocators: Option<Allocators>,
+) -> Health {
+    let mut components: Vec<Arc<dyn Component>> =
+        vec![Arc::new(Database { servers: Arc::clone(servers), keys: Arc::clone(keys) })];
     components.extend(redis.map(|server| Arc::new(Redis(server.clone())) as Arc<dyn Component>));
     components.extend(allocators.map(|allocators| Arc::new(Optional(allocators)) as Arc<dyn Component>));
     Health::new(components)
@@ -43,13 +52,15 @@ impl Component for Database {
     }
 
     fn condition(&self) -> Condition {
-        let status = self.0.status();
+        let status = self.servers.status();
         let reason = status.problem.unwrap_or_else(|| "no server has been contacted yet".to_owned());
-        if !self.0.is_admitted() {
+        if !self.servers.is_admitted() {
             return Condition::Failed(format!("no database server could be checked: {reason}"));
         }
         let primary = status.primary.is_none().then(|| format!("there is no primary: {reason}"));
         let primary = primary.or(status.stuck.map(|stuck| format!("changes are refused: {stuck}")));
+        let unchecked = || "new links are refused until the first checks have passed".to_owned();
+        let primary = primary.or((!self.keys.has_source()).then(unchecked));
         let unused =
             |replica: Replica| Some(format!("replica {} is not in use: {}", replica.server, replica.exclusion?));
         let missing: Vec<_> = primary.into_iter().chain(status.replicas.into_iter().filter_map(unused)).collect();

@@ -35,7 +35,7 @@ use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{CacheMetrics, DatabaseMetrics, IdMetrics, Registry};
 use tokio::sync::Notify;
 
-use super::checks::StartChecks;
+use super::checks::{StartChecks, overdue};
 use super::deferred_keys::DeferredKeys;
 use super::health::{SharedStorage, health};
 use super::ids::{IdSources, start_namespaces, start_snowflakes};
@@ -48,8 +48,6 @@ use crate::app::limits::rate_limits;
 use crate::app::link_settings::LinkSettings;
 use crate::app::links::{LinkParts, check_public_host, link_api, local_cache};
 
-/// How long startup waits for the checks of the database before it continues without them.
-const CHECKED_WITHIN: Duration = Duration::from_secs(3);
 /// How many full batches of new links may be on their way to the primary. While one waits for the disk, the next is
 /// sent.
 const WRITE_BATCHES: usize = 2;
@@ -120,7 +118,7 @@ pub(super) async fn start_shortener(
         allocator,
         namespaces,
         snowflakes,
-        health: health(&servers, redis.as_ref(), allocators),
+        health: health(&servers, &keys, redis.as_ref(), allocators),
         known,
         clients: rate_limits(config, redis.as_ref().zip(Some(deployment.as_str())), &registry, runtime),
         keys: configured_keys(config)?,
@@ -136,6 +134,8 @@ pub(super) async fn start_shortener(
         link_keys: keys,
         tiers,
         write_batches: WRITE_BATCHES,
+        // The rest of the pool stays free for redirects, new links and reports.
+        concurrent_edits: (config.database.pool_size as usize / 4).max(1),
         connections: config.database.pool_size,
         clicks: &config.clicks,
         click_stream: redis,
@@ -248,12 +248,17 @@ async fn start_keys(
     let keys = Arc::new(DeferredKeys::default());
     let (source, registry, background) = (config.ids.source, sources.registry.clone(), sources.background.clone());
     let (config, deferred, runtime) = (config.clone(), Arc::clone(&keys), runtime.clone());
+    let servers = Arc::clone(&sources.servers);
     let mut checking = Box::pin(async move {
         checks.run().await?;
         deferred.set_source(sources.start(&config, &runtime));
         anyhow::Ok(())
     });
-    if let Ok(passed) = tokio::time::timeout(CHECKED_WITHIN, &mut checking).await {
+    let outcome = tokio::select! {
+        passed = &mut checking => Some(passed),
+        () = overdue(&servers) => None,
+    };
+    if let Some(passed) = outcome {
         passed?;
     } else {
         report_no_headroom(source, &registry);

@@ -47,7 +47,7 @@ pub(crate) async fn add(store: &dyn ClickStore, chunks: &[ClickChunk]) -> u64 {
 
 pub(crate) async fn count_all(store: &dyn ClickStore) -> u64 {
     let ids: Vec<_> = store.batches(u32::MAX).await.unwrap().iter().map(|batch| batch.id).collect();
-    store.count_batches(&ids).await.unwrap()
+    store.count_batches(&ids).await.unwrap().clicks
 }
 
 async fn total(store: &dyn ClickStore, number: i64) -> u64 {

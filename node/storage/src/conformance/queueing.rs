@@ -37,7 +37,7 @@ pub(crate) async fn queued_clicks_count_once_for_their_links_and_groups(store: &
     assert_eq!(store.batches(3).await.unwrap().len(), 3 + 1);
     let ids: Vec<_> = store.batches(99).await.unwrap().iter().map(|batch| batch.id).collect();
     for clicks in [2503, 0] {
-        assert_eq!(store.count_batches(&ids).await.unwrap(), clicks);
+        assert_eq!(store.count_batches(&ids).await.unwrap().clicks, clicks);
     }
     let (tag, owner) = (Subject::tag(OwnerId(1), "sale"), Subject::owner(OwnerId(2)));
     assert_totals(store, &[(link(1), 4), (link(2500), 1), (tag, 2502), (owner, 1)]).await;

@@ -34,31 +34,61 @@ static WRITE: Statement = Statement::new(|| {
     )
 });
 
+const OPERATION: &str = "change a link";
+
+/// The outcome of an edit's transaction.
+enum Attempt {
+    Done(Box<Result<Link, EditRefusal>>),
+    /// Another transaction came first, so this one had no effect.
+    LostRace(sqlx::Error),
+}
+
 impl PgStore {
     /// Edits a link.
     ///
     /// If the connection breaks, the change may have been made. The caller gets an error that says so, and can repeat
     /// the change.
+    ///
+    /// An edit that loses a race is repeated alone, because it could lose to this node's other edits again and again.
+    /// If the change record's sequence is behind its rows, all edits race for the same number. A hand-over always runs
+    /// alone, because it changes the owners against which other edits check their new names.
     pub(super) async fn change(
         &self,
         by: &Editor,
         key: Key,
         edit: Edit,
     ) -> Result<Result<Link, EditRefusal>, StoreError> {
-        let (operation, started) = ("change a link", Instant::now());
-        loop {
-            let (primary, transaction) = self.servers.begin(operation).await?;
-            let edited = match self.servers.run_on(&primary, edit_link(transaction, by, key, &edit)).await {
-                Err(error) if has_lost_race(&error) && started.elapsed() < MAX_RETRY_TIME => continue,
-                edited => edited.map_err(failed(operation))?,
-            };
-            let confirmed = match edited {
-                Ok(_) => self.servers.confirm_if_slow(&primary, started).await,
-                // The edit may be refused because an earlier attempt made it. Wait until that commit is replicated.
-                Err(_) => self.servers.confirm(&primary).await,
-            };
-            return confirmed.map(|()| edited).map_err(failed(operation));
+        if !matches!(edit, Edit::HandOver { .. }) {
+            let _shared = self.editing.read().await;
+            if let Attempt::Done(edited) = self.attempt(by, key, &edit).await? {
+                return Ok(*edited);
+            }
         }
+        let _alone = self.editing.write().await;
+        let started = Instant::now();
+        loop {
+            match self.attempt(by, key, &edit).await? {
+                Attempt::Done(edited) => return Ok(*edited),
+                Attempt::LostRace(_) if started.elapsed() < MAX_RETRY_TIME => {}
+                Attempt::LostRace(error) => return Err(failed(OPERATION)(error)),
+            }
+        }
+    }
+
+    async fn attempt(&self, by: &Editor, key: Key, edit: &Edit) -> Result<Attempt, StoreError> {
+        let started = Instant::now();
+        let (primary, transaction) = self.servers.begin(OPERATION, &[]).await?;
+        let edited = match self.servers.run_on(&primary, edit_link(transaction, by, key, edit)).await {
+            Err(error) if has_lost_race(&error) => return Ok(Attempt::LostRace(error)),
+            edited => edited.map_err(failed(OPERATION))?,
+        };
+        let confirmed = match edited {
+            Ok(_) => self.servers.confirm_if_slow(&primary, started).await,
+            // The edit may be refused because an earlier attempt made it. Wait until that commit is replicated.
+            Err(_) => self.servers.confirm(&primary).await,
+        };
+        confirmed.map_err(failed(OPERATION))?;
+        Ok(Attempt::Done(Box::new(edited)))
     }
 }
 

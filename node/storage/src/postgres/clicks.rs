@@ -1,6 +1,7 @@
 //! The statistics of clicks in Postgres.
 
 mod cleanup;
+mod counting;
 mod queue;
 mod reads;
 mod rows;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use sqlx::pool::PoolConnection;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::statistics::leaders::Leaders;
@@ -28,10 +30,20 @@ use stint_model::ports::link_store::StoreError;
 use super::connection::was_rolled_back;
 use super::failed;
 use super::servers::Servers;
+use super::statements::within;
 use crate::clicks::reads::{clicks_of_each, history};
 use crate::clicks::rows::totals;
 use crate::clicks::{reset, retention, sums};
 use crate::columns::key;
+
+/// Prepares a transaction that changes the statistics. A row lock on `click_turn` serializes these transactions.
+///
+/// Hash and merge joins are disabled. To join thousands of keys, Postgres would often scan the whole table, and keep
+/// this plan while the table grows.
+const LOCK: &str = "SELECT set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)
+                    FROM click_turn FOR UPDATE";
+
+type Connection = PoolConnection<Postgres>;
 
 /// Counts clicks in Postgres.
 #[derive(Debug)]
@@ -47,16 +59,20 @@ impl PgClickStore {
     }
 
     /// Reads from a replica, or from the primary if there is none or it fails. Repeats this if a connection is dead.
-    async fn read<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
+    async fn read<T, F>(&self, operation: &'static str, work: impl Fn(Connection) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {
-        if let Some(replica) = self.servers.replica()
-            && let Ok(found) = self.servers.ask_replica(work(replica)).await
-        {
-            return Ok(found);
+        let work = &work;
+        if let Some(replica) = self.servers.replica() {
+            let reading = async { work(self.servers.acquire(&replica).await?).await };
+            let answer = within(self.servers.replica_time_limit(), reading).await;
+            self.servers.note_replica_read(answer.as_ref().err());
+            if let Ok(found) = answer {
+                return Ok(found);
+            }
         }
-        self.servers.read(operation, work).await
+        self.servers.read(operation, |pool| async move { work(pool.acquire().await?).await }).await
     }
 
     /// Writes on the primary. Repeats this if Postgres has rolled it back, for example after a deadlock.
@@ -72,35 +88,35 @@ impl PgClickStore {
 impl ClickStore for PgClickStore {
     async fn clicks(&self, subject: Subject, since: Day) -> Result<ClickTotals, StoreError> {
         // One statement, so that the total and the days are from the same moment.
-        let find = |pool: PgPool| async move {
+        let find = |mut db: Connection| async move {
             let find = "SELECT NULL::integer AS day, clicks FROM click_totals WHERE key = $1
                         UNION ALL SELECT day, clicks FROM click_days WHERE key = $1 AND day >= $2 AND clicks > 0";
-            sqlx::query_as(find).bind(subject.number()).bind(since.0).fetch_all(&pool).await
+            sqlx::query_as(find).bind(subject.number()).bind(since.0).fetch_all(&mut *db).await
         };
         ClickTotals::from_rows(self.read("read a link's clicks", find).await?)
     }
 
     async fn totals(&self, keys: &[Key]) -> Result<HashMap<Key, u64>, StoreError> {
         let wanted: &Vec<i64> = &keys.iter().map(|key| key.get()).collect();
-        let find = |pool: PgPool| async move {
+        let find = |mut db: Connection| async move {
             let find = "SELECT key, clicks FROM click_totals WHERE key = ANY($1)";
-            sqlx::query_as(find).bind(wanted).fetch_all(&pool).await
+            sqlx::query_as(find).bind(wanted).fetch_all(&mut *db).await
         };
         totals(self.read("read the clicks of links", find).await?)
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
-        let find = |pool: PgPool| async move { history(&mut *pool.acquire().await?, query).await };
+        let find = |mut db: Connection| async move { history(&mut *db, query).await };
         self.read("read the history of clicks", find).await
     }
 
     async fn unsummed_days(&self, of: SumsOf, links: &[Subject], today: Day) -> Result<Vec<Day>, StoreError> {
-        let find = |pool: PgPool| async move { sums::missing(&mut *pool.acquire().await?, of, links, today).await };
+        let find = |mut db: Connection| async move { sums::missing(&mut *db, of, links, today).await };
         self.read("find the sums of a tag", find).await
     }
 
     async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError> {
-        let add_up = |pool: PgPool| async move { sums::add_up(&mut *pool.acquire().await?, of, links, day).await };
+        let add_up = |mut db: Connection| async move { sums::add_up(&mut *db, of, links, day).await };
         let Some((stamp, sum)) = &self.read("add up a day of a tag", add_up).await? else { return Ok(()) };
         let save = |pool: PgPool| async move {
             let save = sqlx::query(sums::SAVE).bind(of.0).bind(stamp).bind(day.0);
@@ -115,15 +131,14 @@ impl ClickStore for PgClickStore {
         window: Window,
         campaign: Option<&str>,
     ) -> Result<HashMap<Subject, u64>, StoreError> {
-        let find =
-            |pool: PgPool| async move { clicks_of_each(&mut *pool.acquire().await?, subjects, window, campaign).await };
+        let find = |mut db: Connection| async move { clicks_of_each(&mut *db, subjects, window, campaign).await };
         self.read("count the clicks of a period", find).await
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
-        let find = |pool: PgPool| async move {
+        let find = |mut db: Connection| async move {
             let find = "SELECT links FROM click_leaders WHERE key = $1 AND day BETWEEN $2 AND $3";
-            sqlx::query_scalar(find).bind(of.number()).bind(first.0).bind(last.0).fetch_all(&pool).await
+            sqlx::query_scalar(find).bind(of.number()).bind(first.0).bind(last.0).fetch_all(&mut *db).await
         };
         let days: Vec<Vec<u8>> = self.read("find the links with the most clicks", find).await?;
         Ok(days.iter().map(|links| Leaders::from_stored(links)).collect())
@@ -210,12 +225,6 @@ impl ClickStore for PgClickStore {
     }
 }
 
-/// Prepares a transaction that changes the statistics. A row lock on `click_turn` serializes these transactions.
-///
-/// Hash and merge joins are disabled. To join thousands of keys, Postgres would often scan the whole table, and keep
-/// this plan while the table grows.
 async fn lock_statistics(transaction: &mut Transaction<'_, Postgres>) -> sqlx::Result<()> {
-    let lock = "SELECT set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)
-                FROM click_turn FOR UPDATE";
-    sqlx::query(lock).execute(&mut **transaction).await.map(drop)
+    sqlx::query(LOCK).execute(&mut **transaction).await.map(drop)
 }

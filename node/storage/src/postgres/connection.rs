@@ -12,7 +12,7 @@ use sqlx::{AssertSqlSafe, Executor as _};
 
 /// How long the server may work on one statement. The slowest are batches of 512 links that wait for another batch's
 /// locks.
-const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for an answer. The server stops a statement before that, so this limit is only reached if the
 /// server is cut off or hangs, or if a commit waits for a standby.
 pub(super) const ANSWERED_WITHIN: Duration = STATEMENT_TIMEOUT.saturating_add(Duration::from_secs(1));

@@ -1,8 +1,6 @@
-//! Finds and lists links, and implements the rest of [`LinkStore`].
+//! Lists links, and implements the rest of [`LinkStore`].
 
-use std::collections::HashMap;
 use std::future::Future;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use sqlx::postgres::PgPool;
@@ -13,25 +11,23 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{
-    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
+    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NEXT_SERVER_AFTER, NewLink,
+    Replicas, StoreError, VisitOutcome,
 };
+use stint_tasks::hedge::hedge;
 
 use super::connection::ANSWERED_WITHIN;
-use super::row::{self, LinkRow, Statement, decode_error, owner_id, select_links, select_page};
-use super::servers::Servers;
+use super::row::{self, owner_id, select_page};
 use super::statements::within;
 use super::{PgStore, failed};
 use crate::new_links::earlier_request;
 use crate::on_domain::{FEW, on_domain};
-use crate::{columns, page};
+use crate::page;
 
 /// Deletes old idempotency keys. The limit keeps each transaction to some tens of milliseconds.
 const FORGET: &str = "
     DELETE FROM idempotency WHERE (owner_id, idempotency_key) IN
         (SELECT owner_id, idempotency_key FROM idempotency WHERE created_at < $1 ORDER BY created_at LIMIT 10000)";
-
-static FIND: Statement = Statement::new(|| select_links("FROM links WHERE key = ANY($1)"));
-const FIND_ALIASES: &str = "SELECT alias, key FROM aliases WHERE alias = ANY($1)";
 
 #[async_trait]
 impl LinkStore for PgStore {
@@ -59,36 +55,27 @@ impl LinkStore for PgStore {
     }
 
     async fn find(&self, key: Key) -> Result<Option<Link>, StoreError> {
-        self.links.submit(key).await.map_err(|error| error.into_store_error("find links"))
+        self.links.on_primary(key).await
     }
 
-    /// If the replica fails, this finds no link, because the primary is asked next anyway.
-    async fn find_on_replica(&self, key: Key) -> Result<Option<Link>, StoreError> {
-        match self.servers.replica() {
-            Some(replica) => {
-                let found = self.servers.ask_replica(find_links(replica, vec![key.get()])).await;
-                Ok(found.ok().and_then(|mut links| links.remove(&key)))
-            }
-            None => Ok(None),
-        }
+    async fn find_on_replica(&self, key: Key, among: Replicas) -> Option<Link> {
+        self.links.on_replica(&key, among).await.found()
     }
 
     /// An alias never changes its key. So if a replica finds the alias, its answer is correct.
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
-        if let Some(replica) = self.servers.replica()
-            && let Ok(found) = self.servers.ask_replica(find_aliases(replica, vec![alias.as_str().to_owned()])).await
-            && let Some(key) = found.get(alias.as_str())
-        {
-            return Ok(Some(*key));
+        if let Some(key) = self.aliases.on_replica(alias, Replicas::Near).await.found() {
+            return Ok(Some(key));
         }
-        self.aliases.submit(alias.clone()).await.map_err(|error| error.into_store_error("find aliases"))
+        let distant = async { self.aliases.on_replica(alias, Replicas::Distant).await.found().map(Some) };
+        hedge(self.aliases.on_primary(alias.clone()), NEXT_SERVER_AFTER, distant).await
     }
 
     async fn replica_lacks(&self, name: &Alias, key: Option<Key>) -> bool {
-        let Some(replica) = self.servers.replica() else { return false };
-        let find = sqlx::query("SELECT 1 FROM aliases WHERE alias = $1 UNION ALL SELECT 1 FROM links WHERE key = $2");
-        let finding = find.bind(name.as_str()).bind(key.map(Key::get)).fetch_optional(&replica);
-        matches!(self.servers.ask_replica(finding).await, Ok(None))
+        match key {
+            Some(key) => self.links.on_replica(&key, Replicas::All).await.is_missing(),
+            None => self.aliases.on_replica(name, Replicas::All).await.is_missing(),
+        }
     }
 
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError> {
@@ -129,32 +116,6 @@ impl PgStore {
             None => Err(error),
         }
     }
-}
-
-/// Reads links from the primary. Returns one result for each key, in the same order.
-pub(super) async fn read_links(servers: Arc<Servers>, keys: Vec<Key>) -> Result<Vec<Option<Link>>, StoreError> {
-    let wanted: Vec<i64> = keys.iter().map(|key| key.get()).collect();
-    let find = |pool| find_links(pool, wanted.clone());
-    let found = servers.read("find links", find).await?;
-    Ok(keys.iter().map(|key| found.get(key).cloned()).collect())
-}
-
-/// Reads the keys of aliases from the primary, as [`read_links`] does.
-pub(super) async fn read_aliases(servers: Arc<Servers>, aliases: Vec<Alias>) -> Result<Vec<Option<Key>>, StoreError> {
-    let wanted: Vec<String> = aliases.iter().map(|alias| alias.as_str().to_owned()).collect();
-    let find = |pool| find_aliases(pool, wanted.clone());
-    let found = servers.read("find aliases", find).await?;
-    Ok(aliases.iter().map(|alias| found.get(alias.as_str()).copied()).collect())
-}
-
-async fn find_links(pool: PgPool, keys: Vec<i64>) -> Result<HashMap<Key, Link>, sqlx::Error> {
-    let rows: Vec<LinkRow> = sqlx::query_as(FIND.as_str()).bind(keys).fetch_all(&pool).await?;
-    rows.into_iter().map(|row| row::link(row).map(|link| (link.key, link))).collect()
-}
-
-async fn find_aliases(pool: PgPool, aliases: Vec<String>) -> Result<HashMap<String, Key>, sqlx::Error> {
-    let rows: Vec<(String, i64)> = sqlx::query_as(FIND_ALIASES).bind(aliases).fetch_all(&pool).await?;
-    rows.into_iter().map(|(alias, key)| Ok((alias, columns::key(key).map_err(decode_error)?))).collect()
 }
 
 /// Reads one page of links. The statement is unnamed, so that Postgres plans it for this owner. A plan for an owner

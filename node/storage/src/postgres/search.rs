@@ -121,7 +121,7 @@ impl LinkSearch for PgStore {
     }
 
     async fn index_links(&self, text_of: &TextOf, batch: IndexBatch) -> Result<Indexed, StoreError> {
-        let (primary, mut transaction) = self.servers.begin("index links").await?;
+        let (primary, mut transaction) = self.servers.begin("index links", &[]).await?;
         let work = async {
             let indexed = index::index(&mut transaction, text_of, batch).await?;
             transaction.commit().await?;

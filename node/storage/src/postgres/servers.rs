@@ -10,6 +10,7 @@ mod allowance;
 mod candidates;
 mod check;
 mod deployment_id;
+mod distance;
 mod failed_writes;
 mod parameters;
 mod pool;
@@ -21,6 +22,7 @@ mod record;
 mod rehearsal;
 mod replicas;
 mod restores;
+mod rotation;
 mod search_path;
 mod sequences;
 mod server;
@@ -37,7 +39,7 @@ mod writable;
 mod tests;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 pub use admission::CheckError;
@@ -45,6 +47,7 @@ use admission::NotAdmitted;
 pub(super) use check::Commits;
 pub use check::StuckCommits;
 use failed_writes::FailedWrites;
+use parking_lot::Mutex;
 use pool::Pool;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
@@ -58,6 +61,7 @@ use stint_model::ports::spawn::Spawn;
 use stint_telemetry::metrics::DatabaseMetrics;
 pub use succession::Adopts;
 use tokio::sync::watch as channel;
+use tokio::task::JoinSet;
 use tracker::Tracker;
 pub(super) use writable::{Writable, connect_writable};
 
@@ -84,6 +88,8 @@ pub struct ServerOptions {
 pub struct Servers {
     tracker: Arc<Tracker>,
     next: AtomicUsize,
+    /// The tasks of [`Self::acquire`]. Each ends within the pool's timeout.
+    connecting: Mutex<JoinSet<()>>,
     is_watched: bool,
     is_admitted: AtomicBool,
     pub(super) failed_writes: FailedWrites,
@@ -185,6 +191,7 @@ impl Servers {
         Self {
             tracker,
             next: AtomicUsize::new(0),
+            connecting: Mutex::default(),
             is_watched: true,
             is_admitted: AtomicBool::new(false),
             failed_writes: FailedWrites::default(),
@@ -235,16 +242,6 @@ impl Servers {
     /// Whether the primary's commits are local, replicated synchronously, or stuck waiting for a standby.
     pub(super) fn commits(&self) -> Commits {
         self.tracker.commits()
-    }
-
-    /// A replica that isn't too far behind, if there is one. Replicas are chosen round-robin.
-    pub(super) fn replica(&self) -> Option<PgPool> {
-        if !self.is_admitted() {
-            return None;
-        }
-        let rotation = self.tracker.rotation();
-        let counter = self.next.fetch_add(1, Ordering::Relaxed);
-        rotation.get(counter.checked_rem(rotation.len())?).cloned()
     }
 
     /// Records the outcome of a replica read in the metrics. A timeout isn't counted as a failure, because long reports

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use sqlx::postgres::PgPool;
-use stint_model::ports::link_store::StoreError;
+use sqlx::{Executor as _, SqlStr};
+use stint_model::ports::link_store::{NEXT_SERVER_AFTER, StoreError};
 use tokio::time::{Instant, Timeout, timeout};
 
 use super::connection::{ANSWERED_WITHIN, is_broken, is_server_failure, no_answer};
@@ -22,9 +23,8 @@ use super::{PgTransaction, failed};
 /// How long a statement is repeated after its connection broke. Other connections may have died with the primary too,
 /// and then a new primary must take over. Callers wait only a little longer than for a commit.
 pub(super) const MAX_RETRY_TIME: Duration = Duration::from_secs(2);
-/// How long to wait for a replica if the primary can be asked instead. A replica that hangs is only taken out of
-/// rotation seconds later.
-const REPLICA_ANSWERED_WITHIN: Duration = Duration::from_millis(500);
+/// How long statements are prepared ahead of a transaction. Much longer, and the connection would count as silent.
+const PREPARED_WITHIN: Duration = Duration::from_millis(4500);
 /// A write that took longer than this may have waited for a standby until somebody cancelled the wait, and so may not
 /// be replicated. The driver doesn't pass on the server's warning about this.
 const MAY_BE_CANCELLED_AFTER: Duration = Duration::from_millis(100);
@@ -64,8 +64,25 @@ impl Servers {
 
     /// Begins a transaction on the primary. As this is the first statement, it also shows whether the connection still
     /// works.
-    pub(super) async fn begin(&self, operation: &'static str) -> Result<(Arc<Primary>, PgTransaction), StoreError> {
-        let begin = |pool: PgPool| async move { pool.begin().await };
+    ///
+    /// On each connection, the first use of a statement costs an additional round trip. For the statements in
+    /// `prepared`, that happens before the transaction. Postgres must be able to infer their parameters' exact types.
+    pub(super) async fn begin(
+        &self,
+        operation: &'static str,
+        prepared: &[&'static str],
+    ) -> Result<(Arc<Primary>, PgTransaction), StoreError> {
+        let begin = |pool: PgPool| async move {
+            let began = Instant::now();
+            let mut connection = pool.acquire().await?;
+            for statement in prepared {
+                if began.elapsed() > PREPARED_WITHIN {
+                    break;
+                }
+                connection.prepare(SqlStr::from_static(statement)).await?;
+            }
+            PgTransaction::begin(connection, None).await
+        };
         self.retry_while(operation, Self::writable_primary, is_broken, begin).await
     }
 
@@ -127,13 +144,9 @@ impl Servers {
         })
     }
 
-    /// A replica's answer, if it arrives in time. The time limit is shorter if the primary can be asked instead.
-    pub(super) fn ask_replica<T>(
-        &self,
-        work: impl Future<Output = Result<T, sqlx::Error>>,
-    ) -> impl Future<Output = Result<T, sqlx::Error>> {
-        within(if self.primary().is_ok() { REPLICA_ANSWERED_WITHIN } else { ANSWERED_WITHIN }, work)
-            .inspect(|answer| self.note_replica_read(answer.as_ref().err()))
+    /// How long to wait for a replica. The limit is shorter if the primary can be asked instead.
+    pub(super) fn replica_time_limit(&self) -> Duration {
+        if self.primary().is_ok() { NEXT_SERVER_AFTER } else { ANSWERED_WITHIN }
     }
 }
 

@@ -31,6 +31,11 @@ impl BatchSize {
         Self { least, ..self }
     }
 
+    /// Changes the time that batches should take.
+    pub const fn set_aim(&mut self, aim: Duration) {
+        self.aim = aim;
+    }
+
     /// The size limit of the next batch, in the caller's unit, such as rows or bytes.
     pub const fn size(&self) -> usize {
         self.size

@@ -19,7 +19,7 @@ use stint_model::domain::statistics::retention::StoredRetention;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::click_store::{
     ClickStore, ClickTotals, HistoryQuery, Reset, ResetProgress, Salt, SumsOf, Sweep,
 };
@@ -143,7 +143,7 @@ impl ClickQueue for Database {
         self.store.batches(per_owner).await
     }
 
-    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+    async fn count_batches(&self, ids: &[i64]) -> Result<Counted, StoreError> {
         self.store.count_batches(ids).await
     }
 

@@ -22,7 +22,7 @@ fn authority(name: &str) -> (Issuer<'static, KeyPair>, String) {
 }
 
 /// Writes a file that only the server's user can read, and returns its path.
-fn write(server: &Postgres, file: &str, content: impl AsRef<[u8]>) -> String {
+pub(super) fn write(server: &Postgres, file: &str, content: impl AsRef<[u8]>) -> String {
     let (path, owner) = (server.data().join(file), std::fs::metadata(server.data()).unwrap());
     std::fs::write(&path, content).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
@@ -30,7 +30,7 @@ fn write(server: &Postgres, file: &str, content: impl AsRef<[u8]>) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-fn restart_with_tls(server: &Postgres, certificate: &str, key: &KeyPair) {
+pub(super) fn restart_with_tls(server: &Postgres, certificate: &str, key: &KeyPair) {
     write(server, "server.crt", certificate);
     write(server, "server.key", key.serialize_pem());
     server.configure("ssl = on\n");

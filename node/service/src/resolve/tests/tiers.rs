@@ -1,10 +1,11 @@
 //! Tests of finding links with several nodes: with a shared cache, lagging replicas, and a primary that fails.
 
 use stint_model::ports::shared_cache::SharedCache;
+use stint_tasks::lifecycle::Tasks;
 
 use super::*;
 use crate::changes::FeedProgress;
-use crate::edits::make_edits;
+use crate::edits::Edits;
 
 const AT: FeedPosition = FeedPosition { timeline: 1, seq: 9 };
 
@@ -213,16 +214,36 @@ async fn an_edit_is_recorded_shared_and_announced() {
     let tiers = node.tiers();
     node.case.store.put(&link(1));
     let by = Editor::unknown(OwnerId(1), UnixMs::MAX);
-    let edits = vec![
-        (by.clone(), link(1).key, Edit::Delete { reclaim_until: None }),
-        (by, Key::new(-9).unwrap(), Edit::Delete { reclaim_until: None }),
-    ];
-    let outcomes = make_edits(&*node.case.store, &tiers, edits).await;
-    assert!(outcomes[0].as_ref().unwrap().is_ok() && outcomes[1].as_ref().unwrap().is_err());
+    let edits = Edits::start(node.case.store.clone(), tiers, 1, &Tasks::default());
+    let delete = async |link: &Link| edits.make(by.clone(), link, Edit::Delete { reclaim_until: None }).await.unwrap();
+    assert!(delete(&link(1)).await.is_ok());
+    assert!(delete(&Link { key: Key::new(-9).unwrap(), ..Link::clone(&link(1)) }).await.is_err());
     assert_eq!(*node.shared.noted.lock(), [(link(1).key, 2)]);
     assert_eq!(*node.shared.put.lock(), [(2, AT)]);
     assert_eq!(node.shared.announced.load(Ordering::Relaxed), 1);
     assert_eq!(node.find().await, Some((2, Tier::L1)));
+}
+
+#[tokio::test]
+async fn edits_of_one_link_keep_their_order_and_reach_the_caches_after_their_caller_has_gone() {
+    let node = FleetNode::following();
+    let link = link(1);
+    node.case.store.put(&link);
+    node.case.store.close_gate();
+    let tasks = Tasks::default();
+    let edits = Edits::start(node.case.store.clone(), node.tiers(), 4, &tasks);
+    let by = Editor::unknown(OwnerId(1), UnixMs::MAX);
+    let mut calls = [(); 4].map(|()| Box::pin(edits.make(by.clone(), &link, Edit::Delete { reclaim_until: None })));
+    for call in &mut calls {
+        assert!(futures_util::FutureExt::now_or_never(call).is_none());
+    }
+    tokio::task::yield_now().await;
+    let [running, second, not_begun, last] = calls;
+    drop((running, not_begun));
+    node.case.store.open_gate();
+    assert!(tasks.finish(std::time::Duration::from_secs(30)).await);
+    assert_eq!([second.await, last.await].map(|edited| edited.unwrap().unwrap().version), [3, 4]);
+    assert_eq!(*node.shared.noted.lock(), [2, 3, 4].map(|version| (link.key, version)));
 }
 
 #[tokio::test]

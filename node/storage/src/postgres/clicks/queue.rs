@@ -6,12 +6,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::link_store::StoreError;
 use tokio::time::Instant;
 
-use super::{PgClickStore, lock_statistics, rows};
-use crate::clicks::additions::Additions;
+use super::{PgClickStore, counting};
 use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
 use crate::clicks::queue;
 
@@ -86,29 +85,16 @@ impl ClickQueue for PgClickStore {
         Ok(self.servers.read("list the queued clicks", find).await?.into_iter().map(queue::batch).collect())
     }
 
-    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
-        let count = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
-            lock_statistics(&mut transaction).await?;
-            let take = sqlx::query_as("DELETE FROM click_queue WHERE id = ANY($1) RETURNING id, counts");
-            let batches = take.bind(ids).fetch_all(&mut *transaction).await?;
-            let resets = sqlx::query_as(queue::RESETS).fetch_all(&mut *transaction).await?;
-            if !resets.is_empty() {
-                sqlx::query(queue::FORGET_RESETS).execute(&mut *transaction).await?;
-            }
-            let mut additions = Additions::of(batches, resets).await?;
-            let find = sqlx::query_scalar("SELECT key FROM former_owners WHERE key = ANY($1)");
-            additions.count_by_owner(find.bind(additions.keys()).fetch_all(&mut *transaction).await?);
-            rows::add(&mut transaction, &additions).await?;
-            transaction.commit().await.map(|()| additions.clicks)
-        };
-        self.write("count clicks", count).await
+    async fn count_batches(&self, ids: &[i64]) -> Result<Counted, StoreError> {
+        counting::count_batches(&self.servers, ids).await
     }
 
-    /// Counting transactions can be long here: they only block a reset, and deleting or handing over a clicked link.
-    /// These requests time out after 4 s.
     fn transaction_time(&self) -> TransactionTime {
-        TransactionTime { usual: Duration::from_secs(1), longest: Duration::from_secs(3) }
+        counting::transaction_time(self.round_trip())
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.servers.round_trip()
     }
 
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {

@@ -11,6 +11,40 @@ use crate::clicks::rows::{RowId, Table, TallyRow, stored};
 use crate::clicks::writes::{self, Replacement, RowStatements};
 use crate::portable::Row;
 
+const ADD_TOTALS: &str = "
+    INSERT INTO click_totals AS held (key, clicks, owner_id, domain_id)
+    SELECT added.key, added.clicks, links.owner_id, links.domain_id
+    FROM unnest($1::bigint[], $2::bigint[]) AS added (key, clicks)
+    LEFT JOIN links ON links.key = added.key AND links.url IS NOT NULL
+    ORDER BY added.key
+    ON CONFLICT (key) DO UPDATE SET
+        clicks = held.clicks + excluded.clicks, owner_id = excluded.owner_id, domain_id = excluded.domain_id
+    RETURNING key, owner_id";
+/// With `WHERE false`, an existing row is locked, but not written again.
+const LOCK_LEADERS: &str = "
+    INSERT INTO click_leaders AS held (key, day, links)
+    SELECT key, day, '' FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, day) ORDER BY key, day
+    ON CONFLICT (key, day) DO UPDATE SET links = held.links WHERE false";
+const READ_LEADERS: &str = "
+    SELECT key, day, links FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, day)
+    JOIN click_leaders USING (key, day)";
+const WRITE_LEADERS: &str = "
+    UPDATE click_leaders AS held SET links = changed.links
+    FROM unnest($1::bigint[], $2::integer[], $3::bytea[]) AS changed (key, day, links)
+    WHERE held.key = changed.key AND held.day = changed.day";
+
+/// The statements that [`add`] usually runs.
+pub(super) const STATEMENTS: [&str; 8] = [
+    ADD_TOTALS,
+    statements(Table::Days).read,
+    statements(Table::Days).write,
+    statements(Table::Quarters).read,
+    statements(Table::Quarters).write,
+    LOCK_LEADERS,
+    READ_LEADERS,
+    WRITE_LEADERS,
+];
+
 /// The SQL statements for `click_days` or `click_quarters`.
 struct TallyTable {
     /// Returns the rows with these keys and periods.
@@ -86,22 +120,14 @@ async fn note_leaders(transaction: &mut Transaction<'_, Postgres>, links: &Conte
     if subjects.is_empty() {
         return Ok(());
     }
-    // With `WHERE false`, an existing row is locked, but not written again.
-    let lock = "INSERT INTO click_leaders AS held (key, day, links)
-                SELECT key, day, '' FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, day) ORDER BY key, day
-                ON CONFLICT (key, day) DO UPDATE SET links = held.links WHERE false";
-    sqlx::query(lock).bind(&subjects).bind(&days).execute(&mut **transaction).await?;
-    let read = "SELECT key, day, links FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, day)
-                JOIN click_leaders USING (key, day)";
-    let changed = links.changed(sqlx::query_as(read).bind(subjects).bind(days).fetch_all(&mut **transaction).await?);
+    sqlx::query(LOCK_LEADERS).bind(&subjects).bind(&days).execute(&mut **transaction).await?;
+    let changed =
+        links.changed(sqlx::query_as(READ_LEADERS).bind(subjects).bind(days).fetch_all(&mut **transaction).await?);
     if changed.is_empty() {
         return Ok(());
     }
     let (subjects, days, links): (Vec<i64>, Vec<i32>, Vec<Vec<u8>>) = changed.into_iter().collect();
-    let replace = "UPDATE click_leaders AS held SET links = changed.links
-                   FROM unnest($1::bigint[], $2::integer[], $3::bytea[]) AS changed (key, day, links)
-                   WHERE held.key = changed.key AND held.day = changed.day";
-    sqlx::query(replace).bind(subjects).bind(days).bind(links).execute(&mut **transaction).await.map(drop)
+    sqlx::query(WRITE_LEADERS).bind(subjects).bind(days).bind(links).execute(&mut **transaction).await.map(drop)
 }
 
 /// Adds clicks to `click_totals`. Returns each subject's key, with the owner if it is a link that isn't deleted.
@@ -112,20 +138,11 @@ async fn add_totals(
     if added.totals.is_empty() {
         return Ok(Vec::new());
     }
-    sqlx::query_as(
-        "INSERT INTO click_totals AS held (key, clicks, owner_id, domain_id)
-         SELECT added.key, added.clicks, links.owner_id, links.domain_id
-         FROM unnest($1::bigint[], $2::bigint[]) AS added (key, clicks)
-         LEFT JOIN links ON links.key = added.key AND links.url IS NOT NULL
-         ORDER BY added.key
-         ON CONFLICT (key) DO UPDATE SET
-             clicks = held.clicks + excluded.clicks, owner_id = excluded.owner_id, domain_id = excluded.domain_id
-         RETURNING key, owner_id",
-    )
-    .bind(added.totals.keys().map(|subject| subject.number()).collect::<Vec<_>>())
-    .bind(added.totals.values().map(|clicks| stored(*clicks)).collect::<Vec<_>>())
-    .fetch_all(&mut **transaction)
-    .await
+    sqlx::query_as(ADD_TOTALS)
+        .bind(added.totals.keys().map(|subject| subject.number()).collect::<Vec<_>>())
+        .bind(added.totals.values().map(|clicks| stored(*clicks)).collect::<Vec<_>>())
+        .fetch_all(&mut **transaction)
+        .await
 }
 
 #[async_trait]

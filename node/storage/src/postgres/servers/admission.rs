@@ -56,7 +56,7 @@ impl Servers {
 
     fn any_pool(&self) -> Result<PgPool, CheckError> {
         let primary = self.tracker.primary().map(|primary| primary.pool.clone());
-        let pool = primary.or_else(|| self.tracker.rotation().first().cloned());
+        let pool = primary.or_else(|| self.tracker.rotation().first().map(|replica| replica.pool.clone()));
         pool.ok_or_else(|| CheckError::NoServer(self.no_primary()))
     }
 

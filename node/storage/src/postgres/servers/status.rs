@@ -69,6 +69,8 @@ impl Servers {
         let cause = candidates.map(|(_, seen)| why_not_primary(seen)).chain(slow).min().unwrap_or(Cause::NoPrimary);
         let is_pooled =
             state.last.is_some_and(|(index, _)| self.tracker.servers[index].is_pooled.load(Ordering::Relaxed));
+        let mut warnings = check.or(held_back).map(|check| check.warnings.clone()).unwrap_or_default();
+        warnings.extend(self.failing_replicas());
         Database {
             can_read: self.is_admitted() && (primary.is_some() || !self.tracker.rotation().is_empty()),
             write_blocker: problem
@@ -76,7 +78,7 @@ impl Servers {
                 .or_else(|| self.write_blocker_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
             clock_offset_ms: check.and(state.database_ms()).and_then(|ms| clock.unix_ms().checked_signed_diff(ms)),
-            warnings: check.or(held_back).map(|check| check.warnings.clone()).unwrap_or_default(),
+            warnings,
             old_snapshot: check.and_then(|check| check.old_snapshot.clone()),
             connections: state
                 .allowance

@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
 use stint_model::domain::database::WriteBlocker;
+use stint_telemetry::failing::FailureTracker;
 use stint_telemetry::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -16,9 +17,11 @@ use tokio::time::Instant;
 use super::Primary;
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Lineage, Role, StuckCommits};
+use super::distance::RoundTrips;
 use super::pool::Pool;
 use super::probe_error::ProbeError;
 use super::replicas::{Behind, History, Measure};
+use super::rotation::ReadReplica;
 use super::server::Server;
 use super::succession::era;
 
@@ -40,7 +43,7 @@ pub(super) struct Tracker {
     state: Mutex<State>,
     primary: RwLock<Option<Arc<Primary>>>,
     commits: RwLock<Commits>,
-    rotation: RwLock<Arc<[PgPool]>>,
+    rotation: RwLock<Arc<[ReadReplica]>>,
     timelines: watch::Sender<Option<u32>>,
 }
 
@@ -88,6 +91,9 @@ pub(super) struct Seen {
     pub(super) lag: Option<Duration>,
     /// Why the server is excluded from reads. `None` if it is used for reads.
     pub(super) exclusion: Option<String>,
+    pub(super) round_trips: RoundTrips,
+    is_distant: bool,
+    failed_lookups: FailureTracker,
     pool: Option<Pool>,
 }
 
@@ -127,7 +133,7 @@ impl Tracker {
         *self.commits.read()
     }
 
-    pub(super) fn rotation(&self) -> Arc<[PgPool]> {
+    pub(super) fn rotation(&self) -> Arc<[ReadReplica]> {
         Arc::clone(&self.rotation.read())
     }
 
@@ -140,6 +146,9 @@ impl Tracker {
         let mut state = self.state();
         let seen = &mut state.seen[index];
         seen.slow_checks = if check.as_ref().is_err_and(ProbeError::is_slow) { seen.slow_checks + 1 } else { 0 };
+        if let Ok(check) = &check {
+            seen.round_trips.note(check.answered_at - check.at);
+        }
         let was = seen.check.replace(check);
         self.report(index, was.as_ref(), &state);
         if state.current == Some(index) {
@@ -263,6 +272,7 @@ impl Tracker {
         let until = if state.current.is_some() { now } else { state.history.seen().unwrap_or(now) };
         let lineage = state.last.map(|(_, lineage)| lineage);
         let held_back = state.held_back.filter(|(_, held)| state.current.is_none() && held.timeline >= state.highest);
+        let to_primary = state.last.and_then(|(index, _)| state.seen[index].round_trips.fastest());
         let State { seen, current, history, foreign, .. } = state;
         let measure =
             Measure { history, until, timeline: lineage.map(|lineage| lineage.timeline), limit: self.max_lag };
@@ -279,21 +289,36 @@ impl Tracker {
                 pool.close();
             }
             if seen.exclusion.is_none() {
-                let pool = seen.pool.get_or_insert_with(|| self.servers[index].pool(self.pool_size, None));
-                pool.connections.set_connect_options(self.servers[index].options());
-                rotation.push(pool.connections.clone());
+                rotation.push(self.read_replica(index, seen, to_primary));
+            } else {
+                seen.failed_lookups = FailureTracker::default();
             }
         }
         if let Some(index) = *current {
             seen[index] = Seen {
                 check: seen[index].check.take(),
                 slow_checks: seen[index].slow_checks,
+                round_trips: std::mem::take(&mut seen[index].round_trips),
                 was_primary: true,
                 ..Seen::default()
             };
         }
         self.measure(state);
         *self.rotation.write() = rotation.into();
+    }
+
+    /// The rotation's entry for a server. `to_primary` is the round-trip time of the current or last primary.
+    fn read_replica(&self, index: usize, seen: &mut Seen, to_primary: Option<Duration>) -> ReadReplica {
+        let server = &self.servers[index];
+        let is_distant = seen.round_trips.is_distant(to_primary);
+        match (std::mem::replace(&mut seen.is_distant, is_distant), is_distant) {
+            (false, true) => tracing::info!(server = %server.name, "a replica is distant: lookups prefer the primary"),
+            (true, false) => tracing::info!(server = %server.name, "a replica is no longer distant"),
+            _ => {}
+        }
+        let pool = seen.pool.get_or_insert_with(|| server.pool(self.pool_size, None)).connections.clone();
+        pool.set_connect_options(server.options());
+        ReadReplica { index, pool, is_distant, failed_lookups: seen.failed_lookups.clone() }
     }
 
     fn measure(&self, state: &State) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use sqlx::{Sqlite, Transaction};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::link_store::StoreError;
 
 use super::rows;
@@ -59,14 +59,14 @@ impl ClickQueue for SqliteStore {
         Ok(found.map_err(failed("list the queued clicks"))?.into_iter().map(queue::batch).collect())
     }
 
-    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+    async fn count_batches(&self, ids: &[i64]) -> Result<Counted, StoreError> {
         let mut writer = self.writer().await?;
         let mut transaction = begin!(writer, "begin counting clicks");
         let additions = take_batches(&mut transaction, ids).await.map_err(failed("take clicks from the queue"))?;
         rows::add(&mut transaction, &additions).await?;
         transaction.commit().await.map_err(failed("commit clicks"))?;
         writer.done();
-        Ok(additions.clicks)
+        Ok(Counted { clicks: additions.clicks, overhead: Duration::ZERO })
     }
 
     /// Counting transactions must be short, because they block all other writes in SQLite.
