@@ -284,7 +284,15 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
     let mut signals = take_signals()?;
     let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Serve, "serve")? };
     let traces = runtime.traces.clone();
-    let node = start_serve(&loaded.config, args, runtime).await?;
+    // Far from the database, the start takes many seconds. Until it is done, there is no request to finish.
+    let node = tokio::select! {
+        biased;
+        node = Box::pin(start_serve(&loaded.config, args, runtime)) => node?,
+        () = signals.next() => {
+            tracing::info!("stopping before the start is complete");
+            return Ok(ExitCode::SUCCESS);
+        }
+    };
     print_banner(format!(
         "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {url}/docs\n  Console   {url}/ui/ids\n\
          \x20 Metrics   http://{}/metrics\n",

@@ -22,14 +22,24 @@ pub const LONG_ROUTES: [(&str, Duration); 4] = [
 
 /// The most time that a handler keeps in reserve. It is enough for a step that runs into the database's timeouts.
 const LARGEST_RESERVE: Duration = Duration::from_secs(20);
+/// On a node that is stopping, a handler begins steps only for this long after its request has arrived.
+const TIME_WHILE_STOPPING: Duration = Duration::from_secs(3);
 
 /// Lets a handler with many steps stop before it is cancelled, so that it can say how far it got.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadline {
-    /// No step should begin after this time.
-    pub last_start: Instant,
+    began: Instant,
+    last_start: Instant,
     /// When the handler must answer, even if a step is still running.
     pub answer_by: Instant,
+}
+
+impl Deadline {
+    /// Whether there is time to begin another step.
+    pub fn allows_step(&self, api: &IdApi) -> bool {
+        let must_stop = api.stopping.is_cancelled() && self.began.elapsed() >= TIME_WHILE_STOPPING;
+        !must_stop && Instant::now() < self.last_start
+    }
 }
 
 pub(super) fn time_limit(api: &IdApi, route: &str) -> Duration {
@@ -43,7 +53,8 @@ impl FromRequestParts<Arc<Api>> for Deadline {
     async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Infallible> {
         let limit = time_limit(api, parts.extensions.get().map_or("", MatchedPath::as_str));
         let reserve = LARGEST_RESERVE.min(limit / 5);
-        let end = Instant::now() + limit;
-        Ok(Self { last_start: end - reserve, answer_by: end - reserve / 4 })
+        let began = Instant::now();
+        let end = began + limit;
+        Ok(Self { began, last_start: end - reserve, answer_by: end - reserve / 4 })
     }
 }

@@ -23,7 +23,7 @@ use stint_model::domain::label::Tags;
 use stint_model::domain::permit::{Administer, ReadLinks, WriteLinks};
 use stint_model::ports::link_store::Expected;
 use stint_service::links::{Adjustment, LinkError};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 use url::form_urlencoded::{self, Serializer};
 
 use self::outcome::Outcome;
@@ -171,7 +171,7 @@ impl ActionForm {
         let mut outcome = Outcome::default();
         let mut stopped_at = None;
         loop {
-            if stopped_at.is_none() && Instant::now() < deadline.last_start {
+            if stopped_at.is_none() && deadline.allows_step(api) {
                 for code in codes.by_ref().take(at_once - running.len()) {
                     running.push_back(async move { (code, self.apply(api, session, adjustment, code).await) });
                 }

@@ -29,16 +29,24 @@ const QUIET_FOR: Duration = Duration::from_secs(2);
 const CHECKED_WITHIN: Duration = Duration::from_secs(3);
 /// Finding the primary and checking it take fewer round trips than this.
 const ROUND_TRIPS: u32 = 120;
-const LONGEST_WAIT: Duration = Duration::from_secs(25);
+const MOST_TRAVEL_TIME: Duration = Duration::from_secs(22);
 
-/// Returns when startup should no longer wait for the checks. They get the time for their round trips only while a
-/// primary answers and isn't refused, because otherwise they make no progress.
+/// Returns when startup should no longer wait for the checks.
 pub(super) async fn overdue(servers: &Servers) {
     let started = Instant::now();
     sleep(CHECKED_WITHIN).await;
-    while started.elapsed() < LONGEST_WAIT.min(CHECKED_WITHIN + ROUND_TRIPS * servers.round_trip()) {
+    while started.elapsed() < CHECKED_WITHIN + travel_time(servers) {
         sleep(BETWEEN_TRIES).await;
     }
+}
+
+/// The time for the checks' round trips, some of which go to replicas. It is zero unless a primary answers and isn't
+/// refused, because otherwise the checks make no progress.
+fn travel_time(servers: &Servers) -> Duration {
+    if servers.round_trip().is_zero() {
+        return Duration::ZERO;
+    }
+    MOST_TRAVEL_TIME.min(ROUND_TRIPS * servers.longest_round_trip())
 }
 
 /// The startup checks of the database and of the sources of link keys.
@@ -74,7 +82,8 @@ impl StartChecks {
             match self.once(&mut unchecked).await {
                 Ok(()) => return Ok(()),
                 Err(Failure::Refused(error)) => return Err(error),
-                Err(Failure::NotYet(reason)) if reason == last_reason || started.elapsed() < QUIET_FOR => {}
+                Err(Failure::NotYet(reason)) if reason == last_reason => {}
+                Err(Failure::NotYet(_)) if started.elapsed() < QUIET_FOR + travel_time(&self.servers) => {}
                 Err(Failure::NotYet(reason)) => {
                     tracing::warn!(reason, "the database can't be checked yet, so this node creates no links");
                     last_reason = reason;

@@ -51,14 +51,15 @@ impl PgStore {
     ///
     /// An edit that loses a race is repeated alone, because it could lose to this node's other edits again and again.
     /// If the change record's sequence is behind its rows, all edits race for the same number. A hand-over always runs
-    /// alone, because it changes the owners against which other edits check their new names.
+    /// alone, because it changes the owners against which other edits check their new names. So does an edit with
+    /// several new names, because two edits that take the same names in different orders would deadlock.
     pub(super) async fn change(
         &self,
         by: &Editor,
         key: Key,
         edit: Edit,
     ) -> Result<Result<Link, EditRefusal>, StoreError> {
-        if !matches!(edit, Edit::HandOver { .. }) {
+        if !matches!(edit, Edit::HandOver { .. }) && edit.new_pointers().len() <= 1 {
             let _shared = self.editing.read().await;
             if let Attempt::Done(edited) = self.attempt(by, key, &edit).await? {
                 return Ok(*edited);

@@ -55,6 +55,23 @@ async fn overlapping_edits_are_all_recorded_while_the_sequence_is_behind_its_row
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn edits_that_take_the_same_names_in_different_orders_do_not_deadlock() {
+    let site = Site::start(0, 4).await;
+    let node = site.node(&[]).await;
+    site.primary.set_round_trip(10);
+    let add_names = async |link: usize| {
+        let mut names = ["name-one", "name-two", "name-three", "name-four"];
+        names.rotate_left(link);
+        let path = format!("/api/v1/links/{}", alias(link));
+        node.client.patch(&path, &json!({ "other_names": names })).await.status.as_u16()
+    };
+    let mut statuses = in_parallel(4, 0..4, add_names).await;
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 409, 409, 409]);
+    assert!(!site.primary.postgres.log().contains("deadlock detected"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn edits_that_wait_for_a_synchronous_standby_fail_and_leave_connections_for_redirects() {
     let site = Site::start(1, 20).await;
     let standby = &site.standbys[0].postgres;

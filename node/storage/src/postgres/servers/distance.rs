@@ -11,6 +11,8 @@ use super::check::{Check, Role};
 
 /// How many checks count as recent: those of about ten seconds.
 const RECENT_CHECKS: usize = 20;
+/// Fewer checks say little about distance, because a node is busy while it starts.
+const ENOUGH_CHECKS: usize = 5;
 /// A replica is distant if its round trip takes this much longer than the primary's. Zones of one region are 1 to 2 ms
 /// apart, and regions 30 ms or more.
 const DISTANT_BY: Duration = Duration::from_millis(20);
@@ -32,7 +34,8 @@ impl RoundTrips {
 
     /// Whether this server is much farther away than a primary with this round-trip time.
     pub(super) fn is_distant(&self, primary: Option<Duration>) -> bool {
-        self.fastest().zip(primary).is_some_and(|(own, primary)| own > primary + DISTANT_BY)
+        self.0.len() >= ENOUGH_CHECKS
+            && self.fastest().zip(primary).is_some_and(|(own, primary)| own > primary + DISTANT_BY)
     }
 }
 
@@ -48,6 +51,11 @@ impl Servers {
         let primary = state.current.or_else(|| (0..state.seen.len()).find(is_candidate));
         primary.and_then(|index| state.seen[index].round_trips.fastest()).unwrap_or_default()
     }
+
+    /// The round-trip time to the farthest server that has answered.
+    pub fn longest_round_trip(&self) -> Duration {
+        self.tracker.state().seen.iter().filter_map(|seen| seen.round_trips.fastest()).max().unwrap_or_default()
+    }
 }
 
 #[cfg(test)]
@@ -58,6 +66,8 @@ mod tests {
     fn a_replica_is_distant_only_while_all_its_recent_checks_are_much_slower_than_the_primarys() {
         let ms = Duration::from_millis;
         let mut replica = RoundTrips::default();
+        replica.note(ms(80));
+        assert!(!replica.is_distant(Some(ms(1))));
         replica.note(ms(3));
         for _ in 0..RECENT_CHECKS {
             assert!(!replica.is_distant(Some(ms(1))));
