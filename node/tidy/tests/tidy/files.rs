@@ -47,7 +47,7 @@ const MAY_SLEEP: [&str; 3] =
     ["node/examples/chaos/pace.rs", "node/testbed/src/lib.rs", "idgen/allocator/src/log_store/tests.rs"];
 
 /// Here, sleeping takes no real time, because the clock is simulated.
-const SIMULATED: &str = "node/sim/";
+const SIMULATED: [&str; 2] = ["node/sim/", "node/tasks/src/hedge.rs"];
 
 /// A source file isn't named `mod.rs`, has a header, and has at most [`MAX_LINES`] lines.
 pub(crate) fn shape(source: &Source) -> Vec<Violation> {
@@ -73,7 +73,8 @@ pub(crate) fn shape(source: &Source) -> Vec<Violation> {
 /// failed. Tests don't sleep for a fixed time.
 pub(crate) fn forbidden(source: &Source) -> Vec<Violation> {
     let mut violations = Vec::new();
-    let may_sleep = MAY_SLEEP.contains(&source.path.as_str()) || source.path.starts_with(SIMULATED);
+    let may_sleep =
+        MAY_SLEEP.contains(&source.path.as_str()) || SIMULATED.iter().any(|path| source.path.starts_with(path));
     let for_tests = ["conformance", "examples", "testbed", "testing", "tests"];
     let mut is_test = source.path.split(['/', '.']).any(|part| for_tests.contains(&part));
     for (line, text) in (1..).zip(source.text.lines()) {
