@@ -1,6 +1,7 @@
 //! The generated documents, Swagger UI, and the pages that explain problems.
 
 mod commands;
+mod generators;
 
 use crate::support::TestNode;
 

@@ -45,7 +45,7 @@ async fn ids_are_available_in_four_formats() {
     let node = TestNode::start().await;
     let made = node.client().post("/api/v1/namespaces", &json!({ "name": "forms", "start": 1_000_000 })).await.json();
     let settings = json!({
-        "name": "forms", "start": 1_000_000, "limit": 1_u64 << 63, "stride": 1, "offset": 0, "quota": null, "int53": false,
+        "name": "forms", "start": 1_000_000, "limit": i64::MAX, "stride": 1, "offset": 0, "quota": null, "int53": false,
         "ordered": false, "remainder": 0, "max_block": 1 << 30, "kind": "counter",
     });
     assert_eq!(made, settings);

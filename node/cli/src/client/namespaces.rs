@@ -211,6 +211,8 @@ fn applies(namespace: &Record, name: &str) -> bool {
 pub(super) fn text(namespace: &Record, name: &str) -> String {
     match namespace.get("limit").and_then(Value::as_u64) {
         _ if !applies(namespace, name) => "-".to_owned(),
+        // The API reports the highest limit, 2^63, as 2^63 - 1.
+        Some(limit) if name == "max" && limit == i64::MAX.cast_unsigned() => limit.to_string(),
         Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
         _ if name == "compact" && namespace.get(name).is_none() => "-".to_owned(),
         // Older servers send no `kind`, and only have counters.

@@ -335,6 +335,8 @@ fn compare(place: &str, recorded: &Value, today: &Value, differences: &mut Vec<S
             }
         }
         _ if recorded == today => {}
+        // Releases before 0.1.1 reported a limit that doesn't fit `int64`.
+        _ if *recorded == 1_u64 << 63 && *today == i64::MAX => {}
         _ => differences.push(format!("{place} was {recorded}, and is {today}")),
     }
 }

@@ -21,6 +21,7 @@ use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblem
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, Query, double_option, namespace_name, page_size};
 use crate::http::state::IdApi;
+use crate::http::wire::int64::capped;
 
 /// A request for a namespace.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -43,11 +44,12 @@ pub(crate) struct CreateNamespaceRequest {
     /// The IANA name of the time zone in which periods begin, such as `Europe/Berlin`. The default is `UTC`.
     #[schema(example = json!(null))]
     time_zone: Option<String>,
-    /// The first ID, before `offset` is added.
-    #[schema(default = 1)]
+    /// The first ID, before `offset` is added. The default is 1.
+    #[schema(example = json!(null))]
     start: Option<u64>,
     /// The distance between neighbouring IDs. Separate clusters can share a namespace if all use the same stride.
-    #[schema(default = 1, minimum = 1)]
+    /// The default is 1.
+    #[schema(minimum = 1, example = json!(null))]
     stride: Option<u64>,
     /// What remains of each ID when it is divided by `stride`. Clusters with different remainders share no ID, whatever
     /// their `start`.
@@ -55,7 +57,7 @@ pub(crate) struct CreateNamespaceRequest {
     remainder: Option<u64>,
     /// Instead of `remainder`: what is added to `start`, from 0 to `stride` - 1. Different offsets keep clusters apart
     /// only if all have the same `start`.
-    #[schema(default = 0)]
+    #[schema(example = json!(null))]
     offset: Option<u64>,
     /// How many IDs nodes can receive in total. Null means no limit.
     #[schema(minimum = 1)]
@@ -122,7 +124,7 @@ pub(crate) struct NamespaceSettingsBody {
 pub(crate) struct CounterBody {
     /// The first ID, before `offset` is added.
     start: u64,
-    /// All IDs are below this number.
+    /// All IDs are below this number. The highest limit, 2^63, is reported as 2^63 - 1.
     limit: u64,
     /// The distance between neighbouring IDs.
     stride: u64,
@@ -197,12 +199,12 @@ impl CounterBody {
         let (remainder, int53) = (spec.remainder(), limit <= INT53_LIMIT);
         Self {
             start,
-            limit,
-            stride,
+            limit: capped(limit),
+            stride: capped(stride),
             offset,
             remainder,
             max_block,
-            quota,
+            quota: quota.map(capped),
             int53,
             ordered,
             compact: compact.then_some(true),
@@ -239,8 +241,8 @@ impl NamespaceResponse {
             settings: NamespaceSettingsBody::new(name, spec, ordered, compact, shape),
             pattern: pattern.map(|prefix| format!("{prefix}*")),
             paused,
-            floor,
-            left,
+            floor: capped(floor),
+            left: capped(left),
             granted: totals.granted,
             live: totals.live,
             used: totals.used,

@@ -19,6 +19,7 @@ use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblem
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, namespace_name};
 use crate::http::state::IdApi;
+use crate::http::wire::int64::capped;
 
 /// A request for a pattern. The other fields are the settings of each of its namespaces.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -31,17 +32,18 @@ pub(crate) struct CreatePatternRequest {
     /// How many namespaces it may have. This room is set aside from the limit of 10,000 namespaces.
     #[schema(default = 1000, maximum = 10_000)]
     max_namespaces: Option<u32>,
-    /// The first ID, before `offset` is added.
-    #[schema(default = 1)]
+    /// The first ID, before `offset` is added. The default is 1.
+    #[schema(example = json!(null))]
     start: Option<u64>,
     /// The distance between neighbouring IDs.
-    #[schema(default = 1, minimum = 1)]
+    /// The default is 1.
+    #[schema(minimum = 1, example = json!(null))]
     stride: Option<u64>,
     /// What remains of each ID when it is divided by `stride`.
     #[schema(example = json!(null))]
     remainder: Option<u64>,
     /// Instead of `remainder`: what is added to `start`, from 0 to `stride` - 1.
-    #[schema(default = 0)]
+    #[schema(example = json!(null))]
     offset: Option<u64>,
     /// How many IDs nodes can receive of each namespace. Null means no limit.
     #[schema(minimum = 1)]
@@ -119,7 +121,7 @@ impl From<PatternReport> for PatternResponse {
     fn from(PatternReport { status, compact }: PatternReport) -> Self {
         let PatternStatus { prefix, spec, ordered, floor, paused, namespaces, max_namespaces, .. } = status;
         let (settings, floor) = (CounterBody::new(&spec, ordered, compact), spec.id(floor).unwrap_or(spec.limit));
-        Self { pattern: format!("{prefix}*"), max_namespaces, namespaces, settings, paused, floor }
+        Self { pattern: format!("{prefix}*"), max_namespaces, namespaces, settings, paused, floor: capped(floor) }
     }
 }
 

@@ -21,7 +21,7 @@ use crate::http::state::IdApi;
 /// A request for a lease.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NewWorkerLeaseRequest {
+pub(crate) struct CreateWorkerLeaseRequest {
     /// The pool from which to lease a worker ID. IDs are unique only within a pool.
     #[schema(default = "snowflake", pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "snowflake")]
     pool: Option<String>,
@@ -84,7 +84,7 @@ impl From<Leased> for WorkerLeaseResponse {
     post,
     path = "/api/v1/workers",
     tag = "Ids",
-    request_body = NewWorkerLeaseRequest,
+    request_body = CreateWorkerLeaseRequest,
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 201, description = "The lease", body = WorkerLeaseResponse),
@@ -98,7 +98,7 @@ impl From<Leased> for WorkerLeaseResponse {
 pub(crate) async fn lease_worker(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
-    JsonBody(request): JsonBody<NewWorkerLeaseRequest>,
+    JsonBody(request): JsonBody<CreateWorkerLeaseRequest>,
 ) -> Result<(StatusCode, Json<WorkerLeaseResponse>), Problem> {
     let sender = authenticated.permit::<UseIds>()?;
     let pool = parse_optional("pool", request.pool)?.unwrap_or_else(NamespaceName::snowflake);

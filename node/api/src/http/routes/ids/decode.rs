@@ -122,6 +122,7 @@ pub(super) struct GrantBody {
     /// When it was granted, RFC 3339.
     granted_at: String,
     /// The state of the block.
+    #[schema(inline)] // In Go, the constants of a named enum would collide with those of `IdStatus`.
     fate: Fate,
     /// For a returned block: how many of its IDs were issued. They are the lowest ones.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -8,6 +8,7 @@ use stint_model::ports::id_source::IdRun;
 use utoipa::ToSchema;
 
 use super::super::RangeBody;
+use crate::http::wire::int64::capped;
 
 /// One change in who owns which IDs.
 #[derive(Debug, Serialize, ToSchema)]
@@ -34,7 +35,7 @@ enum AuditEventBody {
         namespace: String,
         /// The first ID, before `offset` is added. It is also the first counter.
         start: u64,
-        /// All IDs are below this number.
+        /// All IDs are below this number. The highest limit, 2^63, is reported as 2^63 - 1.
         limit: u64,
         /// The distance between neighbouring IDs.
         stride: u64,
@@ -129,7 +130,7 @@ impl AuditLine {
                 AuditEventBody::Returned { grant: grant.0, used_to, holder: holder(by) }
             }
             AuditEvent::FloorRaised { namespace, floor } => {
-                AuditEventBody::FloorRaised { namespace: namespace.into(), floor }
+                AuditEventBody::FloorRaised { namespace: namespace.into(), floor: capped(floor) }
             }
             AuditEvent::WorkerLeased(lease) => AuditEventBody::WorkerLeased(lease.into()),
             AuditEvent::WorkerRenewed(lease) => AuditEventBody::WorkerRenewed(lease.into()),
@@ -168,7 +169,15 @@ impl From<IdRange> for CounterRange {
 
 fn namespace(name: NamespaceName, spec: &NamespaceSpec) -> AuditEventBody {
     let &NamespaceSpec { start, limit, max_block, stride, offset, quota } = spec;
-    AuditEventBody::Namespace { namespace: name.into(), start, limit, stride, offset, quota, max_block }
+    AuditEventBody::Namespace {
+        namespace: name.into(),
+        start,
+        limit: capped(limit),
+        stride: capped(stride),
+        offset,
+        quota: quota.map(capped),
+        max_block,
+    }
 }
 
 fn granted(grant: &Grant, label: String, spec: Option<&NamespaceSpec>) -> AuditEventBody {
