@@ -2,5 +2,6 @@
 //! cases reach the outside ([`ports`]).
 
 pub mod domain;
+pub mod durable;
 pub mod ports;
 pub mod release;

@@ -14,6 +14,7 @@ use stint_model::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
 use stint_model::domain::identity::{Identity, Namespaces};
 use stint_model::domain::label::Title;
 use stint_model::domain::person::Team;
+use stint_model::durable::sync_directory_of;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::error_chain::Chain;
 
@@ -80,11 +81,17 @@ impl KeysFile {
         line.key().map_err(KeysFileError::NewKey)?;
         let failed = |error| KeysFileError::Io(path.to_owned(), error);
         let mut file = std::fs::File::options().create(true).read(true).append(true).open(path).map_err(failed)?;
-        let before = io::read_to_string(&file).map_err(failed)?;
+        // A pipe or a terminal, such as `/dev/stdout`, can neither be read back nor synced.
+        let is_regular = file.metadata().map_err(failed)?.is_file();
+        let before = if is_regular { io::read_to_string(&file).map_err(failed)? } else { String::new() };
         let line_break = if before.is_empty() || before.ends_with('\n') { "" } else { "\n" };
         parse(path, Ok(before))?;
         let line = serde_json::to_string(&line).map_err(|error| failed(error.into()))?;
         file.write_all(format!("{line_break}{line}\n").as_bytes()).map_err(failed)?;
+        if is_regular {
+            file.sync_all().map_err(failed)?;
+            sync_directory_of(path);
+        }
         Ok(key)
     }
 

@@ -24,10 +24,21 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
   return result;
 }
 
+// If $SYNCED is set, the path of each synced file or directory is appended to that file.
+static void record_sync(int file) {
+  char link[32], path[4096];
+  FILE *record = getenv("SYNCED") ? fopen(getenv("SYNCED"), "a") : NULL;
+  if (!record) return;
+  snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+  if (realpath(link, path)) fprintf(record, "%s\n", path);
+  fclose(record);
+}
+
 // While $DISK_IS_SLOW exists, each sync takes 200 ms longer. None ends while $DISK_HANGS exists.
 static int sync_slowly(long call, int file) {
   while (access(getenv("DISK_HANGS"), F_OK) == 0) usleep(10000);
   if (access(getenv("DISK_IS_SLOW"), F_OK) == 0) usleep(200000);
+  record_sync(file);
   return syscall(call, file);
 }
 

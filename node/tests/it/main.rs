@@ -25,6 +25,7 @@ mod disabled;
 mod doctor;
 mod documents;
 mod domains;
+mod durable_files;
 mod fences;
 mod follow;
 mod growing;

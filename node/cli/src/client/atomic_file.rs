@@ -5,6 +5,8 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use stint_model::durable::sync_directory_of;
+
 /// A temporary file next to the final one. If it is dropped without [`AtomicFile::commit`], it is removed. If the path
 /// already exists and isn't a regular file (`/dev/null`, a pipe), it is written to directly.
 #[derive(Debug)]
@@ -29,8 +31,11 @@ impl AtomicFile {
             let file = File::options().write(true).open(path)?;
             return Ok(Self { writer: BufWriter::new(file), paths: None });
         }
-        // If the path is a symbolic link, replace the file that it points to.
-        let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        // If the path is a symbolic link, replace the file that it points to, even if that is missing.
+        let target = path
+            .canonicalize()
+            .or_else(|_| fs::read_link(path).map(|to| path.with_file_name(to)))
+            .unwrap_or_else(|_| path.to_owned());
         let mut temporary = target.clone().into_os_string();
         temporary.push(".tmp");
         let temporary = PathBuf::from(temporary);
@@ -46,6 +51,7 @@ impl AtomicFile {
         if let Some((temporary, target)) = &self.paths {
             self.writer.get_ref().sync_all()?;
             fs::rename(temporary, target)?;
+            sync_directory_of(target);
             self.paths = None;
         }
         Ok(())

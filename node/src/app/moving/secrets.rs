@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use stint_config::Config;
 use stint_idgen::CodeKey;
+use stint_model::durable::sync_directory_of;
 use tempfile::NamedTempFile;
 
 use crate::data_dir::MovingDir;
@@ -72,6 +73,8 @@ fn read_or_write(dir: &Path, file: &Path, text: &str) -> io::Result<String> {
         writeln!(unfinished, "{text}")?;
         unfinished.as_file().sync_all()?;
         unfinished.persist_noclobber(file)?;
+        sync_directory_of(file);
+        sync_directory_of(dir);
     }
     Ok(fs::read_to_string(file)?.trim().to_owned())
 }

@@ -17,6 +17,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use stint_model::durable::sync_directory_of;
 use url::Url;
 
 use super::source::{Page, Source, short_url};
@@ -62,6 +63,7 @@ pub(super) async fn run(source: &Source, path: &Path, console: &mut Console<'_>)
         download.pass = pass;
         if download.read_all(size, console).await.context("the download stopped; run the same command to continue")? {
             download.file.sync_all().and_then(|()| std::fs::rename(&partial, path)).with_context(cannot_write)?;
+            sync_directory_of(path);
             return Ok(download.known.len());
         }
     }
