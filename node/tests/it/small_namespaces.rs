@@ -71,6 +71,19 @@ async fn every_node_follows_a_higher_max_and_a_smaller_block() {
 }
 
 #[tokio::test]
+async fn the_first_large_request_after_max_block_was_lowered_gets_its_ids() {
+    let cluster = Cluster::of(1).start_all().await;
+    let node = cluster.serve(1, &[]).await;
+    let other = cluster.serve(2, &[]).await;
+    create(&node.client(), json!({})).await;
+    draw(&node.client(), 1).await;
+    assert_eq!(other.client().patch(ORDERS, &json!({ "max_block": 1 })).await.status, 200);
+    let answer = node.client().post("/api/v1/ids", &json!({ "namespace": "orders", "count": 100_000 })).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+    assert_eq!(answer.json()["ids"].as_array().unwrap().len(), 100_000);
+}
+
+#[tokio::test]
 async fn a_restore_or_a_repair_pauses_a_small_namespace_until_an_operator_names_its_floor() {
     for (max, between, flags) in
         [(999_999, "mv data old && cp -a old data", &[][..]), (i32::MAX, ":", &["--repair-ids"])]

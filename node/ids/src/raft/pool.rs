@@ -122,9 +122,7 @@ impl NamespacePool {
 
     pub(super) async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
         let ranges = match &self.source {
-            Source::Blocks(supply, stock) if count > 1 && !stock.is_plenty_for(count) => {
-                Box::pin(self.draw_large(supply, stock, count)).await?
-            }
+            Source::Blocks(supply, stock) if count > 1 => Box::pin(self.draw_several(supply, stock, count)).await?,
             Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
             Source::Ordered if count <= MAX_SHARED => {
                 vec![self.direct.context.ordered.take(&self.direct, count).await?]
@@ -137,10 +135,10 @@ impl NamespacePool {
         })
     }
 
-    /// Serves a request that may be too large for reserved blocks. If the namespace's current status confirms that, it
-    /// takes all `count` IDs from the allocators in one all-or-nothing command.
-    async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
-        if count > supply.remaining() {
+    /// Serves a request from reserved blocks. If the namespace's current status shows that the request is too large for
+    /// them, it takes all `count` IDs from the allocators in one all-or-nothing command.
+    async fn draw_several(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
+        if !stock.is_plenty_for(count) && count > supply.remaining() {
             stock.refresh(&*self.direct.context.allocator).await;
             // Also count a block that may be granted to this node, but hasn't arrived yet.
             let own = supply.remaining() + stock.max_advance(self.direct.context.options.min_block);
@@ -148,7 +146,12 @@ impl NamespacePool {
                 return Ok(vec![self.direct.take(count).await?]);
             }
         }
-        supply.draw_exactly(count).await
+        // The node may learn only with its next block that `max_block` was lowered.
+        tokio::select! {
+            biased;
+            drawn = supply.draw_exactly(count) => drawn,
+            () = stock.blocks_become_too_small_for(count) => Ok(vec![self.direct.take(count).await?]),
+        }
     }
 
     /// Draws `count` consecutive IDs. Returns `None` if that is impossible, because of a stride or scrambling.
