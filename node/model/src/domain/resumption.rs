@@ -54,6 +54,8 @@ pub struct Preview<'a> {
     /// The paused compact tenants that had issued a higher ID than the listed one, before the backup. A listed 0
     /// says that the table has none.
     pub too_low: Vec<&'a NamespaceName>,
+    /// The tenants whose listed ID is above 0 but below their `start`, such as 42 for 2027000042.
+    pub below_start: Vec<&'a NamespaceName>,
     /// The paused tenants that are in use, but not listed.
     pub missing: Vec<&'a NamespaceName>,
 }
@@ -89,9 +91,12 @@ impl Tenants {
         let mut preview = Preview::default();
         for (name, &id) in highest {
             let counter = self.counter(name)?;
-            let NamespaceSpec { limit, stride, .. } = counter.spec;
+            let NamespaceSpec { start, limit, stride, .. } = counter.spec;
             if id >= limit {
                 return Err(invalid("highest_ids", format!("`{name}` has no ID {id}: its IDs end below {limit}")));
+            }
+            if (1..start).contains(&id) {
+                preview.below_start.push(name);
             }
             if !self.known.contains_key(name) {
                 preview.new.push(name);

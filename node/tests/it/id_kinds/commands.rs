@@ -28,6 +28,17 @@ async fn the_documented_commands_print_what_the_page_shows() {
 }
 
 #[tokio::test]
+async fn yearly_numbers_work_as_documented_and_a_highest_id_without_its_year_gets_a_warning() {
+    let dev = Dev::start_at("2027-01-04 12:00:00").await;
+    assert_eq!(dev.shell(&commands("ids/id-kinds.md", "yearly")).await, "2027000001\n2027000002\n");
+    for (id, warns) in [(42, true), (2_027_000_000, true), (0, false), (2_027_000_001, false)] {
+        let resume = "stint patterns set 'o2027.*' --resume --dry-run --highest-ids highest.csv 2>&1";
+        let said = dev.shell(&format!("echo o2027.acme,{id} >highest.csv; {resume}")).await;
+        assert_eq!(said.contains("below `start`"), warns, "{id}: {said}");
+    }
+}
+
+#[tokio::test]
 async fn more_ids_than_fit_into_one_request_are_turned_into_counters() {
     let dev = Dev::start_at("2026-12-29 12:00:00").await;
     printed(&dev.program, "namespaces create bookings --kind scrambled --digits 18").await;

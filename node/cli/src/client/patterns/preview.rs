@@ -90,8 +90,15 @@ async fn read_tenants(args: &SetPatternArgs, client: &ApiClient) -> anyhow::Resu
     })
 }
 
-fn warnings(Preview { new, too_low, missing }: &Preview<'_>) -> Vec<String> {
+fn warnings(Preview { new, too_low, below_start, missing }: &Preview<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
+    if !below_start.is_empty() {
+        warnings.push(format!(
+            "for {} of the tenants, the file's ID is below `start` ({}); the file needs whole IDs, as Stint issued them",
+            below_start.len(),
+            some_names(below_start)
+        ));
+    }
     if !too_low.is_empty() {
         warnings.push(format!(
             "for {} of the tenants, the backup knows a higher ID than the file ({}); is the file old, or from another table?",
