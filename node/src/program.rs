@@ -26,6 +26,7 @@ use stint_config::{
 };
 use stint_model::ports::clock::SystemClock;
 use stint_model::ports::entropy::OsEntropy;
+use stint_model::release;
 use stint_service::keys_file::KeysFile;
 use stint_tasks::lifecycle::Signals;
 use stint_telemetry::log::{self, print_error};
@@ -296,7 +297,7 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
     print_banner(format!(
         "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {url}/docs\n  Console   {url}/ui/ids\n\
          \x20 Metrics   http://{}/metrics\n",
-        env!("CARGO_PKG_VERSION"),
+        release::name(),
         if loaded.config.ids.only { "IDs" } else { "links and IDs" },
         WebUrl::of_listener(node.address),
         node.admin_address,
@@ -339,7 +340,9 @@ fn take_signals() -> anyhow::Result<Signals> {
     Signals::take(std::io::stderr().is_terminal()).context("can't install the signal handlers")
 }
 
-fn warn(loaded: &Loaded, role: Role) {
+/// Logs which release starts, and the warnings about its configuration.
+fn log_start(loaded: &Loaded, role: Role) {
+    tracing::info!(version = release::VERSION, commit = release::commit().unwrap_or("unknown"), "starting Stint");
     for warning in loaded.warnings(role) {
         tracing::warn!("configuration: {warning}");
     }
@@ -387,7 +390,7 @@ fn node_runtime(loaded: &Loaded) -> anyhow::Result<Runtime> {
 /// name `name`.
 fn runtime_with_traces(loaded: &Loaded, role: Role, name: &'static str) -> anyhow::Result<Runtime> {
     let runtime = node_runtime(loaded)?;
-    warn(loaded, role);
+    log_start(loaded, role);
     Ok(Runtime { traces: Traces::start(&loaded.config.trace, name)?, ..runtime })
 }
 
@@ -418,7 +421,7 @@ fn banner(node: &DevNode, anonymous_create: bool) -> String {
          \x20 Metrics   http://{admin}/metrics\n\n  {key_line}\n\n\
          \x20 Try it{hint}:\n    curl -s {}{header} \
          -H 'Content-Type: application/json' -d '{{\"url\":\"https://example.com/\"}}'\n",
-        env!("CARGO_PKG_VERSION"),
+        release::name(),
         // The shell and curl would treat the brackets of `[::1]` as a pattern.
         if node.address.is_ipv6() { format!("-g '{local}/api/v1/links'") } else { format!("{local}/api/v1/links") },
     )

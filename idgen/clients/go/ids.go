@@ -113,7 +113,7 @@ type IDs struct {
 	random  *rand.Rand         // the same
 	closing context.Context    // ends all requests
 	cancel  context.CancelFunc // ends this context
-	// Whether Stint has said that these IDs can't be reserved. Used only by the goroutine that requests IDs.
+	// Whether no IDs are reserved, by choice or because Stint refuses. Used only by the goroutine that requests IDs.
 	isOnDemand bool
 	hasRanges  bool // whether it has ever received any; the same
 
@@ -249,6 +249,18 @@ func NewWithCA(config Config, caFile string) (*IDs, error) {
 	return ids, nil
 }
 
+// NewOnDemand is like New, but the client reserves nothing: each call waits for a request. The IDs of an ordered
+// namespace then come in order. caFile is as for NewWithCA, or empty to trust the system's authorities.
+func NewOnDemand(config Config, caFile string) (ids *IDs, err error) {
+	if caFile == "" {
+		ids = New(config)
+	} else if ids, err = NewWithCA(config, caFile); err != nil {
+		return nil, err
+	}
+	ids.isOnDemand = true
+	return ids, nil
+}
+
 // Client issues the IDs of any number of namespaces, such as one for each tenant. All goroutines can share it.
 type Client struct {
 	template *IDs     // has the settings, and issues nothing
@@ -267,13 +279,24 @@ func NewClientWithCA(config Config, caFile string) (*Client, error) {
 	return &Client{template: template}, nil
 }
 
+// NewClientOnDemand is like NewOnDemand, for any number of namespaces.
+func NewClientOnDemand(config Config, caFile string) (*Client, error) {
+	template, err := NewOnDemand(config, caFile)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{template: template}, nil
+}
+
 // Next is like IDs.Next for this namespace.
 func (c *Client) Next(ctx context.Context, namespace string) (int64, error) {
 	ids, isKnown := c.byName.Load(namespace)
 	if !isKnown {
 		config := c.template.config
 		config.Key, config.Namespace = c.template.key(), namespace
-		ids, _ = c.byName.LoadOrStore(namespace, newIDs(config, c.template.cluster))
+		created := newIDs(config, c.template.cluster)
+		created.isOnDemand = c.template.isOnDemand
+		ids, _ = c.byName.LoadOrStore(namespace, created)
 	}
 	if c.template.closing.Err() != nil {
 		return 0, ErrClosed

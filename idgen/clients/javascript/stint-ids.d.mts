@@ -28,6 +28,7 @@ export class Ids<Big extends boolean = false> {
      * @param {number} [options.patience] how long `next` waits if no IDs are left
      * @param {Big} [options.bigint] whether `next` returns a BigInt
      * @param {string} [options.caFile] a PEM file with the certificate authorities to trust, instead of the usual ones
+     * @param {boolean} [options.onDemand] whether each call waits for a request, so that ordered IDs come in order
      */
     constructor(servers: string | readonly string[], key: string, namespace: string, options?: {
         reserve?: number | undefined;
@@ -35,6 +36,7 @@ export class Ids<Big extends boolean = false> {
         patience?: number | undefined;
         bigint?: Big | undefined;
         caFile?: string | undefined;
+        onDemand?: boolean | undefined;
     });
     /**
      * Returns an ID that nobody else gets. Throws `Refused` or `Unavailable`.
@@ -61,7 +63,8 @@ export class Client<Big extends boolean = false> {
     /**
      * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
      * @param {string} key the API key
-     * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string }} [options]
+     * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string,
+     *   onDemand?: boolean }} [options]
      */
     constructor(servers: string | readonly string[], key: string, options?: {
         reserve?: number;
@@ -69,6 +72,7 @@ export class Client<Big extends boolean = false> {
         patience?: number;
         bigint?: Big;
         caFile?: string;
+        onDemand?: boolean;
     });
     /**
      * Returns an ID of this namespace that nobody else gets. Throws `Refused` or `Unavailable`.

@@ -183,7 +183,7 @@ export class Ids {
   #maxAge;
   #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
   #calls = new Set(); // { id, sendBy } of each call that waits, the oldest first
-  #isOnDemand = false; // whether Stint has said that these IDs can't be reserved
+  #isOnDemand; // by choice, or once Stint has said that these IDs can't be reserved
   #hasRanges = false; // whether it has ever received any
   #maxCount = MAX_COUNT;
   #left = 0;
@@ -211,9 +211,11 @@ export class Ids {
    * @param {number} [options.patience] how long `next` waits if no IDs are left
    * @param {Big} [options.bigint] whether `next` returns a BigInt
    * @param {string} [options.caFile] a PEM file with the certificate authorities to trust, instead of the usual ones
+   * @param {boolean} [options.onDemand] whether each call waits for a request, so that ordered IDs come in order
    */
   constructor(servers, key, namespace, options = {}) {
-    const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile } = options;
+    const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile, onDemand = false } = options;
+    this.#isOnDemand = onDemand;
     this.#cluster = options[CLUSTER] ?? new Cluster(servers, caFile);
     this.#due = new Map(this.#cluster.servers.map((server) => [server, 0]));
     this.#key = `${key}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
@@ -522,7 +524,8 @@ export class Client {
   /**
    * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
    * @param {string} key the API key
-   * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string }} [options]
+   * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string,
+   *   onDemand?: boolean }} [options]
    */
   constructor(servers, key, options = {}) {
     const shared = { ...options, [CLUSTER]: new Cluster(servers, options.caFile) };

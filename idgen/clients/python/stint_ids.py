@@ -9,6 +9,7 @@ Install the package `stint-ids`, or copy this file into your project. It needs P
 """
 from __future__ import annotations
 
+import _thread
 import asyncio
 import collections
 import contextlib
@@ -17,6 +18,7 @@ import functools
 import http.client
 import json
 import math
+import operator
 import os
 import random
 import re
@@ -26,7 +28,7 @@ import threading
 import time
 import urllib.parse
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NoReturn
 
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
@@ -79,6 +81,7 @@ class Ids:
         timeout: float = 3,
         patience: float = 10,
         ca_file: str | os.PathLike[str] | None = None,
+        on_demand: bool = False,
     ) -> None:
         """All times are in seconds.
 
@@ -86,6 +89,7 @@ class Ids:
         `timeout`: how long one request to a server may take.
         `patience`: how long `next` waits if no IDs are left.
         `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
+        `on_demand`: whether each call waits for a request. The IDs of an ordered namespace then come in order.
         """
         self._servers = [urllib.parse.urlsplit(url) for url in ([servers] if isinstance(servers, str) else servers)]
         if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
@@ -93,6 +97,7 @@ class Ids:
         self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
         self._reserve, self._timeout, self._patience = reserve, timeout, patience
         self._authorities = None if ca_file is None else _read_authorities(ca_file)
+        self._on_demand = on_demand
         self._is_closed = False
         self._clusters: dict[tuple[int, int], _Cluster] = {}  # by process; the namespaces of a `Client` share this
         self._use(namespace)
@@ -356,7 +361,11 @@ class _Cluster:
 
 
 class _Reserved:
-    """The reserved IDs of one process."""
+    """The reserved IDs of one process.
+
+    Before Python 3.10, a signal handler can raise an exception between any two instructions of a caller's thread, as
+    Celery's time limit does. That may lose an ID, but must neither repeat one nor leave a lock held.
+    """
 
     def __init__(self, ids: Ids, process: tuple[int, int]) -> None:
         self.ids = ids
@@ -365,9 +374,9 @@ class _Reserved:
         self.lock = threading.RLock()
         self.closed = threading.Event()
         self.calls: dict[_Call, None] = {}  # that wait, the oldest first; they may leave without the lock
-        self.is_on_demand = False  # whether Stint has said that these IDs can't be reserved
+        self.is_on_demand = ids._on_demand  # also once Stint has said that these IDs can't be reserved
         self.has_ranges = False  # whether it has ever received any
-        self.ranges: collections.deque[list[Any]] = collections.deque()  # [next ID, end, step, when it expires]
+        self.ranges: collections.deque[tuple[Iterator[int], float]] = collections.deque()  # with when each expires
         self.can_expire = ids._max_age != math.inf  # Otherwise, a call saves the time to check that.
         self.left = 0
         self.size = 10  # of the last request
@@ -383,43 +392,55 @@ class _Reserved:
         self.slot_uses = 0  # the attempts with the current slot; 0 without a slot
 
     def next(self) -> int | None:
-        with self.lock:
-            if self.can_expire:
-                self.drop_expired()
-            number = self.take() if self.ranges else None
+        try:
+            with self.lock:
+                number = self.take()
+        except BaseException:
+            self.unlock()
+            raise
         return number if self.forks == _forks else None  # Another greenlet may have forked meanwhile.
 
-    def take(self) -> int:
-        is_aging = self.can_expire and self.is_aging()
-        current = self.ranges[0]
-        number: int = current[0]
-        current[0] += current[2]
-        if current[0] >= current[1]:
+    def unlock(self) -> None:
+        """Releases the lock if an exception came just before `with` could do so."""
+        with contextlib.suppress(RuntimeError):  # This thread doesn't hold it.
+            self.lock.release()
+
+    def take(self) -> int | None:
+        if self.can_expire:
+            self.drop_expired()
+        while self.ranges:
+            for number in self.ranges[0][0]:  # One instruction reads the ID and advances the range.
+                self.left -= 1
+                self.used += 1
+                if self.left <= self.size // 2 or (self.can_expire and self.is_aging()):
+                    self.refill()
+                return number
             self.ranges.popleft()
-        self.left -= 1
-        self.used += 1
-        if self.left <= self.size // 2 or is_aging:
-            self.refill()
-        return number
+        self.left = 0  # An interrupted call may not have counted its ID.
+        return None
 
     def drop_expired(self) -> None:
-        while self.ranges and self.ranges[0][3] <= time.monotonic():
-            start, end, step, _ = self.ranges.popleft()
-            self.left -= (end - start) // step
+        while self.ranges and self.ranges[0][1] <= time.monotonic():
+            self.left -= operator.length_hint(self.ranges.popleft()[0])
 
     def is_aging(self) -> bool:
         """Returns whether even the newest IDs have reached half of their age."""
-        return bool(self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2)
+        return self.ranges[-1][1] - time.monotonic() < self.ids._max_age / 2
 
     def poll(self, call: _Call, wake: Callable[[], None]) -> int | None:
-        with self.lock:
-            if call.number is None:
-                call.number = self.next()
-            if call.number is None:
-                self.refill_or_raise(call.deadline)
-                self.calls[call] = None
-                call.wake = wake
-            return call.number
+        try:
+            with self.lock:
+                if call.number is None:
+                    call.number = self.take()
+                if call.number is None:
+                    self.refill_or_raise(call.deadline)
+                    self.calls[call] = None
+                    call.wake = wake
+                number = call.number
+        except BaseException:
+            self.unlock()
+            raise
+        return number
 
     def refill_or_raise(self, deadline: float) -> None:
         """For a call that has found no IDs. If this returns, the call should wait for a change."""
@@ -440,10 +461,13 @@ class _Reserved:
 
     def clear(self) -> None:
         self.closed.set()
-        with self.lock:
-            self.ranges.clear()
-            self.left = 0
-            self.wake()
+        try:
+            with self.lock:
+                self.ranges.clear()
+                self.wake()
+        except BaseException:
+            self.unlock()
+            raise
 
     def refill(self) -> None:
         """Requests more IDs in the background, unless a request is in progress or was just refused."""
@@ -456,13 +480,22 @@ class _Reserved:
         # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
         with contextlib.suppress(RuntimeError):
             thread = threading.Thread(target=self.run, args=(count,), name="stint-ids", daemon=True)
-            thread.start()
+            _thread.start_new_thread(self.start, (thread,))
             self.refiller, self.used, self.used_since = thread, 0, now
+
+    def start(self, thread: threading.Thread) -> None:
+        """Runs where no signal arrives, because an interrupted `Thread.start` can keep a lock that all threads need."""
+        try:
+            thread.start()
+        except RuntimeError:
+            with self.lock:
+                if self.refiller is thread:
+                    self.refiller = None
 
     def run(self, count: int) -> None:
         with self.lock:
             if self.refiller is not threading.current_thread():
-                return  # An exception such as `gevent.Timeout` has interrupted `start`.
+                return  # An exception has interrupted `refill`.
         self.request(count)
 
     def request(self, count: int) -> None:
@@ -476,8 +509,8 @@ class _Reserved:
         self.due = {server: due if due > time.monotonic() else 0 for server, due in self.due.items()}
         while self.wait_for_slot():
             began = time.monotonic()
-            with self.lock:
-                waiting = list(self.calls.copy()) if self.is_on_demand else []
+            with self.lock:  # An interrupted call may have stayed in `calls`.
+                waiting = [call for call in self.calls.copy() if self.is_on_demand and began < call.deadline]
             calls = [call for call in waiting if began < call.send_by][:count]
             asked = len(calls) if self.is_on_demand else count
             if asked == 0 and not waiting:  # All calls have given up.
@@ -559,7 +592,7 @@ class _Reserved:
                 # Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
                 if starts != sorted(starts):
                     self.max_count = min(max(max(starts) // 1_000, 100), _MAX_COUNT)
-                self.ranges.extend(ranges)
+                self.ranges.extend((iter(range(start, end, step)), expires) for start, end, step, expires in ranges)
                 self.has_ranges |= bool(ranges)
                 self.left += sum((end - start) // step for start, end, step, _ in ranges)
             self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0

@@ -28,6 +28,7 @@ public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
   private static final List<CompletableFuture<String>> STARTED = new ArrayList<>();
   private static Path authority;
+  private static boolean onDemand;
   private static Ids ids;
   private static Ids.Client client;
   private static RuntimeException lastError;
@@ -45,9 +46,14 @@ public class Program {
         case "open" -> {
           String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
           var servers = List.of(line[1].split(","));
-          ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority);
-          client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority);
+          ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
+          client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           authority = null;
+          onDemand = false;
+          yield "ok";
+        }
+        case "demand" -> {
+          onDemand = true;
           yield "ok";
         }
         case "trust" -> {

@@ -115,6 +115,9 @@ class PythonConnections:
     def test_it_survives_the_forks_and_timeouts_of_gevent(self) -> None:
         self.run_python("/usr/bin/python3", str(HERE / "greenlets.py"))
 
+    def test_an_exception_from_a_signal_handler_repeats_no_id_and_keeps_no_lock(self) -> None:
+        self.run_python(sys.executable, str(HERE / "interruptions.py"))
+
     def test_there_can_be_more_clients_than_open_files(self) -> None:
         script = f"""if True:
             import resource, stint_ids

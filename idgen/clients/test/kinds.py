@@ -1,4 +1,4 @@
-"""The rules of rules.py for periodic and scrambled namespaces, and for those that a pattern begins."""
+"""The rules of rules.py for ordered, periodic and scrambled namespaces, and for those that a pattern begins."""
 import threading
 import time
 
@@ -8,6 +8,15 @@ TODAY, TOMORROW = 2026_12_29_0000, 2026_12_30_0000
 
 
 class Kinds:
+    def test_on_demand_nothing_is_reserved_so_two_clients_get_ids_in_order(self):
+        server = Periodic()
+        self.ask("demand")
+        self.open(server)
+        for number in range(TODAY + 1, TODAY + 7, 2):
+            self.assertEqual(self.ask("runs 1"), f"{number}-{number}")
+            self.assertEqual(self.ask("each orders"), str(number + 1))
+        self.assertEqual((server.counts, server.reservations), ([1] * 6, 0))
+
     def test_periodic_numbers_are_requested_when_they_are_needed_and_none_is_wasted(self):
         server = Periodic()
         self.open(server)

@@ -24,6 +24,7 @@ var (
 	config    stint.Config
 	lastError error
 	authority string
+	onDemand  bool
 	started   []chan string
 )
 
@@ -62,11 +63,16 @@ func run(line []string) (string, error) {
 			Timeout:   seconds(line[5]),
 		}
 		ids, client = stint.New(config), stint.NewClient(config)
-		if authority != "" {
+		if onDemand {
+			ids, _ = stint.NewOnDemand(config, authority)
+			client, _ = stint.NewClientOnDemand(config, authority)
+		} else if authority != "" {
 			ids, _ = stint.NewWithCA(config, authority)
 			client, _ = stint.NewClientWithCA(config, authority)
-			authority = ""
 		}
+		authority, onDemand = "", false
+	case "demand":
+		onDemand = true
 	case "trust":
 		authority, _ = url.PathUnescape(line[1])
 	case "start":

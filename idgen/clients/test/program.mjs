@@ -9,15 +9,21 @@ let client;
 let withNumbers; // the same client without `bigint`, as it is by default
 let lastError;
 let caFile;
+let onDemand;
 const started = [];
 const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
-    const options = { reserve, timeout, patience, bigint: true, caFile };
+    const options = { reserve, timeout, patience, bigint: true, caFile, onDemand };
+    onDemand = undefined;
     caFile = undefined;
     ids = new Ids(servers.split(','), decodeURIComponent(key), namespace, options);
     client = new Client(servers.split(','), decodeURIComponent(key), options);
     withNumbers = new Ids(servers.split(','), decodeURIComponent(key), namespace, { ...options, bigint: false });
+    return 'ok';
+  },
+  demand() {
+    onDemand = true;
     return 'ok';
   },
   trust(file) {

@@ -18,6 +18,7 @@ It reads commands from stdin and answers each with a line:
     fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
                                                            child's answer to `next` (Rust)
     trust FILE                                             ok; the next client trusts this authority
+    demand                                                 ok; the next client has the option `on_demand`
     drop                                                   ok; drops the client without closing it (only Rust)
 
 KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or `forked`.
@@ -84,7 +85,7 @@ def pickled(error):
     return "same" if (repr(copy), vars(copy)) == (repr(error), vars(error)) else repr(copy)
 
 
-last_error, authority, started = None, None, []
+last_error, authority, on_demand, started = None, None, False, []
 background = concurrent.futures.ThreadPoolExecutor(1_000)
 threads = concurrent.futures.ThreadPoolExecutor(4)
 for line in sys.stdin:
@@ -96,9 +97,12 @@ for line in sys.stdin:
             key = urllib.parse.unquote(key)
             reserve, timeout, patience = map(float, times)
             options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
+            options["on_demand"] = on_demand
             ids = stint_ids.Ids(servers.split(","), key, namespace, **options)
             client = stint_ids.Client(servers.split(","), key, **options)
-            authority = None
+            authority, on_demand = None, False
+        elif command == "demand":
+            on_demand = True
         elif command == "trust":
             authority = urllib.parse.unquote(arguments[0])
         elif command == "start":

@@ -1,10 +1,11 @@
-//! Which release this program is. Each commit of `main` is one, so the version alone doesn't say.
+//! Which release this program is. Several commits of `main` can have the same version.
 //!
 //! The program sets the commit when it starts. As a constant, it would recompile all crates after each commit.
 
 use std::sync::OnceLock;
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The version, which the crates, the clients and the chart share.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The abbreviated commit, and the version with that commit.
 static RELEASE: OnceLock<(String, String)> = OnceLock::new();

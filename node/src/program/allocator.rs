@@ -5,11 +5,12 @@ use std::process::ExitCode;
 use anyhow::{Context as _, anyhow};
 use stint_cli::args::AllocatorArgs;
 use stint_config::{Config, Loaded, Role, WebUrl};
+use stint_model::release;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Manual, node_runtime, print_banner, runtime_with_traces, signal_or_failure, stop_with_traces, take_signals,
-    wait_until_stopped, warn,
+    Manual, log_start, node_runtime, print_banner, runtime_with_traces, signal_or_failure, stop_with_traces,
+    take_signals, wait_until_stopped,
 };
 use crate::app::{AllocatorNode, Runtime, start_allocator};
 
@@ -20,7 +21,7 @@ pub(super) async fn run(loaded: &Loaded, args: &AllocatorArgs, manual: Manual) -
         Runtime { manual, ..runtime_with_traces(loaded, Role::Allocator, "allocator")? }
     } else {
         let runtime = node_runtime(loaded)?;
-        warn(loaded, Role::Allocator);
+        log_start(loaded, Role::Allocator);
         runtime
     };
     let stdin_closed = if args.stop_with_stdin { watch_stdin()? } else { CancellationToken::new() };
@@ -45,7 +46,7 @@ fn banner(node: &AllocatorNode, config: &Config) -> String {
     let resp = config.resp.listen.filter(|listen| api.is_some() && listen.get().port() != 0);
     format!(
         "Stint {} runs allocator {}{}.\n\n  Allocator {}\n{}{}  Metrics   http://{}/metrics\n",
-        env!("CARGO_PKG_VERSION"),
+        release::name(),
         node.node_id,
         if api.is_some() { " and serves IDs" } else { "" },
         node.address,

@@ -18,6 +18,7 @@ async fn the_version_the_metrics_and_the_page_name_the_commit_of_the_build_or_el
 
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start_with_flags(dir.path(), &[], &image).await;
+    assert!(program.banner.contains(version.trim().trim_start_matches("stint")), "{}", program.banner);
     let metric = format!("stint_build_info{{version=\"{}\",commit=\"{commit}\"}}", env!("CARGO_PKG_VERSION"));
     assert_eq!(program.admin_client().sample(&metric).await, Some(1));
     let page = Browser::signed_in(&program.client(), &program.key).await.open("/ui/cluster").await;

@@ -81,14 +81,26 @@ public final class Ids implements AutoCloseable {
 
     /** Creates a client with a reserve of 60 s, a timeout of 3 s and a patience of 10 s. */
     public Client(List<String> servers, String key) {
-      this(servers, key, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10), null);
+      this(servers, key, false);
     }
 
-    /** Creates a client with the options of {@link Ids}. */
+    /** Creates a client with these times, which reserves no IDs if {@code onDemand} is true. */
+    public Client(List<String> servers, String key, boolean onDemand) {
+      this(servers, key, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10), null, onDemand);
+    }
+
+    /** Creates a client that reserves IDs, with the other options of {@link Ids}. */
     public Client(
         List<String> servers, String key, Duration reserve, Duration timeout, Duration patience, Path caFile) {
+      this(servers, key, reserve, timeout, patience, caFile, false);
+    }
+
+    /** Creates a client with all options of {@link Ids}. */
+    public Client(
+        List<String> servers, String key, Duration reserve, Duration timeout, Duration patience, Path caFile,
+        boolean onDemand) {
       var cluster = new Cluster(servers, caFile);
-      create = namespace -> new Ids(cluster, key, namespace, reserve, timeout, patience);
+      create = namespace -> new Ids(cluster, key, namespace, reserve, timeout, patience, onDemand);
       create.apply(""); // This checks the options.
     }
 
@@ -344,7 +356,7 @@ public final class Ids implements AutoCloseable {
   private final Condition changed = lock.newCondition();
   private final ArrayDeque<Range> ranges = new ArrayDeque<>();
   private final Set<Call> calls = new LinkedHashSet<>(); // that wait, the oldest first
-  private boolean isOnDemand; // whether Stint has said that these IDs can't be reserved; only for the requesting thread
+  private boolean isOnDemand; // by choice, or because Stint refuses to reserve; only for the requesting thread
   private boolean hasRanges; // whether it has ever received any; the same
   private long maxCount = MAX_COUNT;
   private long left;
@@ -369,10 +381,23 @@ public final class Ids implements AutoCloseable {
     this(servers, key, namespace, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10), caFile);
   }
 
+  /** Creates a client with these times, which reserves no IDs if {@code onDemand} is true. */
+  public Ids(List<String> servers, String key, String namespace, boolean onDemand) {
+    this(
+        servers, key, namespace, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10), null, onDemand);
+  }
+
   /** Creates a client with other times, which trusts Java's certificate authorities. */
   public Ids(
       List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience) {
     this(servers, key, namespace, reserve, timeout, patience, null);
+  }
+
+  /** Creates a client with other times, which trusts the certificate authorities in a PEM file. */
+  public Ids(
+      List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience,
+      Path caFile) {
+    this(servers, key, namespace, reserve, timeout, patience, caFile, false);
   }
 
   /**
@@ -382,15 +407,19 @@ public final class Ids implements AutoCloseable {
    * @param timeout how long one request to a server may take
    * @param patience how long {@link #next} waits if no IDs are left
    * @param caFile a PEM file with the certificate authorities to trust instead of Java's, or null
+   * @param onDemand whether each call waits for a request. The IDs of an ordered namespace then come in order
    * @throws IllegalArgumentException if there are no servers, or if the file can't be read or has no certificates
    */
   public Ids(
       List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience,
-      Path caFile) {
-    this(new Cluster(servers, caFile), key, namespace, reserve, timeout, patience);
+      Path caFile, boolean onDemand) {
+    this(new Cluster(servers, caFile), key, namespace, reserve, timeout, patience, onDemand);
   }
 
-  private Ids(Cluster cluster, String key, String namespace, Duration reserve, Duration timeout, Duration patience) {
+  private Ids(
+      Cluster cluster, String key, String namespace, Duration reserve, Duration timeout, Duration patience,
+      boolean onDemand) {
+    isOnDemand = onDemand;
     for (Server server : cluster.servers) due.put(server, 0.0);
     // Keys from files end with a line break.
     this.key = String.valueOf(key).replaceAll("^[ \t\r\n]+|[ \t\r\n]+\\z", "");

@@ -16,6 +16,7 @@ struct Program {
     ids: Option<Ids>,
     client: Option<Client>,
     authority: Option<Vec<u8>>,
+    on_demand: bool,
     started: Vec<JoinHandle<String>>,
     last_error: Option<Error>,
 }
@@ -36,7 +37,8 @@ impl Program {
         let time = |text: &str| Duration::from_secs_f64(text.parse().expect("it is a number"));
         match *command {
             ["open", servers, key, namespace, reserve, timeout, patience] => {
-                let builder = Ids::builder(servers.split(','), decode(key), namespace);
+                let builder = Ids::builder(servers.split(','), decode(key), namespace)
+                    .on_demand(std::mem::take(&mut self.on_demand));
                 let mut builder = builder.reserve(time(reserve)).timeout(time(timeout)).patience(time(patience));
                 if let Some(pem) = self.authority.take() {
                     builder = builder.certificate_authority(pem);
@@ -45,6 +47,7 @@ impl Program {
                 self.ids = Some(builder.build()?);
             }
             ["trust", file] => self.authority = Some(std::fs::read(decode(file)).expect("the file can be read")),
+            ["demand"] => self.on_demand = true,
             ["next", count] => return next(ids()?, number(count)),
             ["each", namespaces] => {
                 let client = self.client.as_ref().ok_or(Error::Closed)?;

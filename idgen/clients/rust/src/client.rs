@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::http::Form;
 use crate::refill::Refill;
 use crate::shared::Shared;
 use crate::stock::Stock;
@@ -23,6 +24,8 @@ struct Inner {
     cluster: Arc<Cluster>,
     reserve: Duration,
     patience: Duration,
+    /// The form in which each namespace first requests IDs.
+    form: Form,
     /// The state of each namespace, by name. `None` once the client is closed.
     namespaces: Mutex<Option<HashMap<String, Arc<Shared>>>>,
 }
@@ -51,10 +54,10 @@ impl Client {
         self.0.close();
     }
 
-    pub(crate) fn with(cluster: Cluster, reserve: Duration, patience: Duration) -> Result<Self, Error> {
+    pub(crate) fn with(cluster: Cluster, reserve: Duration, patience: Duration, form: Form) -> Result<Self, Error> {
         let fork_guard = forkguard::Guard::try_new().map_err(|error| Error::Setup(error.to_string()))?;
         let namespaces = Mutex::new(Some(HashMap::new()));
-        Ok(Self(Arc::new(Inner { fork_guard, cluster: Arc::new(cluster), reserve, patience, namespaces })))
+        Ok(Self(Arc::new(Inner { fork_guard, cluster: Arc::new(cluster), reserve, patience, form, namespaces })))
     }
 
     pub(crate) fn check_process(&self) -> Result<(), Error> {
@@ -63,10 +66,10 @@ impl Client {
 
     pub(crate) fn namespace(&self, name: &str) -> Result<Arc<Shared>, Error> {
         self.check_process()?;
-        let Inner { cluster, reserve, patience, namespaces, .. } = &*self.0;
+        let Inner { cluster, reserve, patience, form, namespaces, .. } = &*self.0;
         let mut namespaces = namespaces.lock().unwrap_or_else(PoisonError::into_inner);
         let shared = namespaces.as_mut().ok_or(Error::Closed)?.entry(name.to_owned()).or_insert_with(|| {
-            let mut refill = Refill::new(Arc::clone(cluster), name.to_owned());
+            let mut refill = Refill::new(Arc::clone(cluster), name.to_owned(), *form);
             let fill = Box::new(move |shared: &Shared, count| refill.fill(shared, count));
             Arc::new(Shared::new(Stock::new(*reserve, name == "snowflake"), fill, *patience))
         });

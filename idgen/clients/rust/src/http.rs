@@ -48,7 +48,7 @@ pub(crate) enum Failure {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Form {
     Ranges,
-    /// Single IDs as decimal strings, for namespaces whose IDs can't be reserved.
+    /// Single IDs as decimal strings, for calls that wait for their own request.
     String,
 }
 

@@ -31,7 +31,7 @@ use std::time::Duration;
 pub use crate::client::Client;
 use crate::cluster::Cluster;
 pub use crate::error::{Error, Problem};
-use crate::http::Http;
+use crate::http::{Form, Http};
 use crate::shared::Shared;
 
 /// The upper limit for configured durations, so that adding them to the clock can't overflow.
@@ -77,6 +77,7 @@ impl Ids {
             timeout: Duration::from_secs(3),
             patience: Duration::from_secs(10),
             authorities: Vec::new(),
+            on_demand: false,
         }
     }
 
@@ -163,6 +164,7 @@ pub struct Builder {
     timeout: Duration,
     patience: Duration,
     authorities: Vec<Vec<u8>>,
+    on_demand: bool,
 }
 
 impl Builder {
@@ -185,6 +187,13 @@ impl Builder {
     /// How long a call waits if no IDs are left: by default 10 seconds.
     pub fn patience(mut self, time: Duration) -> Self {
         self.patience = time.min(YEAR);
+        self
+    }
+
+    /// Whether each call waits for a request, instead of taking a reserved ID: by default it doesn't. The IDs of an
+    /// ordered namespace then come in order, but calls fail while Stint is unreachable.
+    pub const fn on_demand(mut self, on_demand: bool) -> Self {
+        self.on_demand = on_demand;
         self
     }
 
@@ -213,7 +222,9 @@ impl Builder {
     pub fn build_client(self) -> Result<Client, Error> {
         let servers = http::urls(&self.servers)?;
         let tls = http::tls(&servers, &self.authorities)?;
-        Client::with(Cluster::new(servers, Http::new(self.key, self.timeout, tls)?), self.reserve, self.patience)
+        let cluster = Cluster::new(servers, Http::new(self.key, self.timeout, tls)?);
+        let form = if self.on_demand { Form::String } else { Form::Ranges };
+        Client::with(cluster, self.reserve, self.patience, form)
     }
 }
 
@@ -225,6 +236,7 @@ impl fmt::Debug for Builder {
             .field("reserve", &self.reserve)
             .field("timeout", &self.timeout)
             .field("patience", &self.patience)
+            .field("on_demand", &self.on_demand)
             .finish_non_exhaustive()
     }
 }

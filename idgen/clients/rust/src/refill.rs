@@ -39,9 +39,9 @@ struct Server {
 }
 
 impl Refill {
-    pub(crate) fn new(cluster: Arc<Cluster>, namespace: String) -> Self {
+    pub(crate) fn new(cluster: Arc<Cluster>, namespace: String, form: Form) -> Self {
         let due = vec![None; cluster.urls.len()];
-        Self { due, cluster, namespace, was_refused: false, has_ranges: false, form: Form::Ranges }
+        Self { due, cluster, namespace, was_refused: false, has_ranges: false, form }
     }
 
     /// Requests `count` IDs and delivers the answer, unless the client is closed.

@@ -94,6 +94,18 @@ class Python(Package):
         self.assertEqual((installed / "licenses/LICENSE").read_bytes(), LICENCE)
         self.assertTrue((installed.parent / "stint_ids/py.typed").exists())
 
+    def test_the_same_command_replaces_an_older_client(self) -> None:
+        create_repository()
+        project = python_project("pip install stint_ids-")
+        project.run(f"""
+            cp -rL '{CLIENTS}/python' old
+            sed -i 's/^version = .*/version = "0.1.0"/' old/pyproject.toml
+            : >old/stint_ids.py
+            pip install ./old""")
+        use = "venv/bin/python -c 'from stint_ids import Ids'"
+        self.assertIn("ImportError", project.run(use, fails=True))
+        project.run(block("ids/clients.md", "git+https") + use)
+
     def test_the_wheel_and_the_source_archive_have_the_licence(self) -> None:
         [wheel] = built("python").glob("*.whl")
         name = wheel.name.removesuffix("-py3-none-any.whl")  # Python has its own spelling of versions such as 1.0-rc.1.

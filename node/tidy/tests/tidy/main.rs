@@ -6,6 +6,7 @@
 mod documents;
 mod files;
 mod readme;
+mod version;
 mod workflows;
 
 use std::fmt;
