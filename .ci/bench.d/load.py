@@ -54,12 +54,12 @@ def alternate(rounds, seconds, *contenders):
     return results
 
 
-def wrk(port, requests, seconds, files="", path="/", connections=CONNECTIONS, **variables):
+def wrk(port, requests, seconds, files="", path="/", connections=CONNECTIONS, scheme="http", **variables):
     """Sends HTTP requests from `requests.lua`. Returns their number and the time."""
     command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s", "-s", REQUESTS]
     variables = {name: str(value) for name, value in variables.items()}
     environment = {"PATH": os.environ["PATH"], "REQUESTS": requests, "FILES": str(files), "KEY": ADMIN_KEY, **variables}
-    output = run([*command, f"http://127.0.0.1:{port}{path}"], timeout=seconds + 60, env=environment)
+    output = run([*command, f"{scheme}://127.0.0.1:{port}{path}"], timeout=seconds + 60, env=environment)
     result = re.search(r"^RESULT ([\d ]+)$", output, re.MULTILINE)
     if not result:
         raise Failed(f"wrk printed no result: {output[-500:]}")

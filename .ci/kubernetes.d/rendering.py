@@ -18,6 +18,8 @@ REFUSED = {
     "mode=ids-only,publicUrl=,ingress.enabled=true": "the Ingress has no host",
     "publicUrl=https://example.com/s,ingress.enabled=true": "publicUrl has a path",
     "ingress.moreHosts[0].host=https://go.example": "moreHosts",
+    "https.only=true": "set https.tlsSecret",
+    "https.only=true,https.tlsSecret=tls,ingress.enabled=true": "needs port 80",
     "allocators.members={1,2}": "use an odd number",
     "allocators.members={1,2,2}": "members",
     "allocators.clusterId=c890": "clusterId",
@@ -64,6 +66,19 @@ def check_serving_allocators() -> None:
         expect(jobs == ["stint-shortener" if group else "stint-allocator"], f"wrong jobs: {jobs}")
 
 
+def check_https() -> None:
+    """Older programs refuse the settings even if they are empty, so they are rendered only with a certificate."""
+    for role in ["mode=shortener", "mode=ids-only,allocators.serveIds=true,allocators.clusterId=" + "c" * 32]:
+        cases = {"https=null": [80], "https.tlsSecret=own": [80, 443], "https.tlsSecret=own,https.only=true": [443]}
+        for values, ports in cases.items():
+            text = run("helm", "template", "stint", CHART, "--set", f"{ENOUGH},{role},{values}")
+            (service,) = (it for it in documents(text) if (it["kind"], it["metadata"]["name"]) == ("Service", "stint"))
+            expect([it["port"] for it in service["spec"]["ports"]] == ports, f"{values}: {service}")
+            for part in ["STINT_HTTPS__CERT", 'secretName: "own"', "mountPath: /etc/stint/https", "Port: 8443"]:
+                expect((part in text) == (443 in ports), f"{role},{values}: {part} is missing or unwanted")
+            expect(("127.0.0.1:8080" in text) != (80 in ports), f"{role},{values}: wrong address for plain HTTP")
+
+
 def check_examples() -> None:
     """The README's values ask for the image of a commit. The default tag exists only for a tagged release."""
     commit = "0123456789" * 4
@@ -87,6 +102,7 @@ def check_rendering() -> None:
     expect(chart["version"] == chart["appVersion"] == version, f"set both versions in Chart.yaml to {version}")
     run("helm", "lint", "--strict", CHART, "--set", ENOUGH)
     check_hosts()
+    check_https()
     check_serving_allocators()
     check_examples()
     for values, reason in REFUSED.items():

@@ -58,9 +58,9 @@ inhibit_rules:
   - source_matchers: ['alertname="StintWritesBlocked"']
     target_matchers: ['alertname=~"StintNoPrimary|StintCreatesFailing|StintCreatesSlow|StintIdHeadroomLow|StintIdStalls"']
   # These alerts exist as a page and as a ticket about the same problem.
-  - source_matchers: ['severity="page"', 'alertname=~"Stint(RedirectsFailing|CreatesFailing|(Cluster)?CertificateEnds)"']
-    target_matchers: ['severity="ticket"', 'alertname=~"Stint(RedirectsFailing|CreatesFailing|(Cluster)?CertificateEnds)"']
-    equal: [alertname, instance]
+  - source_matchers: ['severity="page"', 'alertname=~"Stint(RedirectsFailing|CreatesFailing|(Cluster|Port)?CertificateEnds)"']
+    target_matchers: ['severity="ticket"', 'alertname=~"Stint(RedirectsFailing|CreatesFailing|(Cluster|Port)?CertificateEnds)"']
+    equal: [alertname, instance, port]
   # If Redis is down, nodes can't use it.
   - source_matchers: ['alertname="StintRedisDown"']
     target_matchers: ['alertname="StintRedisNotTrusted"']

@@ -6,6 +6,7 @@
 mod allocator;
 mod api;
 mod brand;
+mod certificates;
 mod check;
 mod coordination;
 mod dev;
@@ -24,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use allocator::{AllocatorNode, start_allocator};
-pub use check::check_start;
+pub use check::{StartReport, check_start};
 pub use coordination::allocators_client;
 pub use dev::{DevNode, start_dev};
 pub use migrate::migrate_database;

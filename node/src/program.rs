@@ -4,7 +4,10 @@ mod allocator;
 mod demo;
 mod doctor;
 
-use std::io::{IsTerminal as _, Write as _};
+use std::fs::File;
+use std::io::{IsTerminal as _, Seek as _, SeekFrom, Write as _};
+use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -91,6 +94,7 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         Command::Keys(KeysCommand::Create(CreateKeyArgs { file: Some(file), name, scopes, namespaces, .. })) => {
             let (key, path) = (KeysFile::add(&file, name, scopes, namespaces, &OsEntropy)?, file.display());
             print_error(&format!("added the key's hash to {path}; save the key now, because it can't be shown again"));
+            skip_to_end_of_output();
             print_output(&format!("{}\n", key.expose()))
         }
         Command::Keys(command) => run_client_command(config, command.client(), async |connection| {
@@ -213,6 +217,7 @@ async fn run_with_data_dir(
     }
     config.http.listen = "127.0.0.1:0".parse().context("the loopback address")?;
     config.admin.listen = config.http.listen;
+    config.https.listen = None;
     config.resp.listen = None;
     config.ids.warm.clear();
     let node = start_dev(config, false, runtime).await?;
@@ -296,12 +301,13 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
     };
     print_banner(format!(
         "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {url}/docs\n  Console   {url}/ui/ids\n\
-         \x20 Metrics   http://{}/metrics\n",
+         {https}  Metrics   http://{}/metrics\n",
         release::name(),
         if loaded.config.ids.only { "IDs" } else { "links and IDs" },
         WebUrl::of_listener(node.address),
         node.admin_address,
         url = node.public_url,
+        https = https_line(node.https_address),
     ))?;
     let failed = signal_or_failure(&mut signals, node.failed()).await;
     Ok(wait_until_stopped(failed, stop_with_traces(node.stop(), &traces), &mut signals).await)
@@ -340,9 +346,7 @@ fn take_signals() -> anyhow::Result<Signals> {
     Signals::take(std::io::stderr().is_terminal()).context("can't install the signal handlers")
 }
 
-/// Logs which release starts, and the warnings about its configuration.
-fn log_start(loaded: &Loaded, role: Role) {
-    tracing::info!(version = release::VERSION, commit = release::commit().unwrap_or("unknown"), "starting Stint");
+fn warn(loaded: &Loaded, role: Role) {
     for warning in loaded.warnings(role) {
         tracing::warn!("configuration: {warning}");
     }
@@ -390,13 +394,14 @@ fn node_runtime(loaded: &Loaded) -> anyhow::Result<Runtime> {
 /// name `name`.
 fn runtime_with_traces(loaded: &Loaded, role: Role, name: &'static str) -> anyhow::Result<Runtime> {
     let runtime = node_runtime(loaded)?;
-    log_start(loaded, role);
+    warn(loaded, role);
     Ok(Runtime { traces: Traces::start(&loaded.config.trace, name)?, ..runtime })
 }
 
 /// The message for users after the start. The `curl` line works as printed, unless it contains a placeholder.
 fn banner(node: &DevNode, anonymous_create: bool) -> String {
     let (url, local, admin) = (&node.public_url, WebUrl::of_listener(node.address), node.admin_address);
+    let https = https_line(node.https_address);
     let (key_line, key) = match &node.admin_key_file {
         Some(file) if node.admin_key_is_new => {
             let key = node.admin_key.expose();
@@ -418,7 +423,7 @@ fn banner(node: &DevNode, anonymous_create: bool) -> String {
     };
     format!(
         "Stint {} is ready.\n\n  Shorten   {url}\n  IDs       {url}/ui/ids\n  API docs  {url}/docs\n\
-         \x20 Metrics   http://{admin}/metrics\n\n  {key_line}\n\n\
+         {https}  Metrics   http://{admin}/metrics\n\n  {key_line}\n\n\
          \x20 Try it{hint}:\n    curl -s {}{header} \
          -H 'Content-Type: application/json' -d '{{\"url\":\"https://example.com/\"}}'\n",
         release::name(),
@@ -427,19 +432,31 @@ fn banner(node: &DevNode, anonymous_create: bool) -> String {
     )
 }
 
+/// A banner's line for the HTTPS port. It is empty without one.
+fn https_line(address: Option<SocketAddr>) -> String {
+    address.map(|address| format!("  HTTPS     {}\n", WebUrl::of_https_listener(address))).unwrap_or_default()
+}
+
 /// Quotes a text as a single word for a POSIX shell.
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-/// Prints a server's greeting on another thread, so that signals still work while nobody reads standard output.
+/// Logs the release, and prints a server's greeting. That happens on another thread, so that signals still work while
+/// nobody reads standard output.
 fn print_banner(text: String) -> anyhow::Result<()> {
+    tracing::info!(version = release::VERSION, commit = release::commit().unwrap_or("unknown"), "Stint has started");
     let print = move || {
         if let Err(error) = print_output(&text) {
             tracing::warn!("{error:#}");
         }
     };
     std::thread::Builder::new().name("banner".to_owned()).spawn(print).map(drop).context("can't start a thread")
+}
+
+/// After `--file /dev/stdout >FILE`, further output would overwrite what was written. A pipe can't seek, and needn't.
+fn skip_to_end_of_output() {
+    let _ = std::io::stdout().as_fd().try_clone_to_owned().and_then(|output| File::from(output).seek(SeekFrom::End(0)));
 }
 
 fn print_output(text: &str) -> anyhow::Result<ExitCode> {

@@ -47,6 +47,13 @@ ids:
   # Namespaces of which each node reserves IDs when it starts. ID-only nodes are ready only once these exist.
   warm: []
 
+# HTTPS, as port 443 of the Service. Pods load a renewed certificate by themselves.
+https:
+  # The name of a Secret of the type kubernetes.io/tls. Without it, there is no such port.
+  tlsSecret: ""
+  # Closes port 80. The pods then accept plain HTTP only through `kubectl port-forward`.
+  only: false
+
 # The port on which INCR issues IDs, as port 6379 of the Service.
 redisPort:
   enabled: false

@@ -105,6 +105,37 @@ tests:
         eval_time: 30m
         exp_samples: [{labels: '{alertname="StintClusterCertificateEnds",severity="page"}', value: 1}]
 
+  # Certificates for 12 hours, with 6 hours left. They should be renewed after 2 hours, but that takes until 5.
+  - name: StintPortCertificateEnds
+    interval: 1m
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
+      - series: 'stint_cluster_certificate_expiry_timestamp_seconds{job="stint-shortener",instance="s1:9464"}'
+        values: &short '21600x300 61200x100'
+      - series: 'stint_tls_certificate_expiry_timestamp_seconds{job="stint-shortener",instance="s1:9464",port="cluster"}'
+        values: *short
+      - series: 'stint_tls_certificate_lifetime_seconds{job="stint-shortener",instance="s1:9464",port="cluster"}'
+        values: '43200x400'
+      - series: 'stint_tls_certificate_expiry_timestamp_seconds{job="stint-shortener",instance="s1:9464",port="https"}'
+        values: *short
+      - series: 'stint_tls_certificate_lifetime_seconds{job="stint-shortener",instance="s1:9464",port="https"}'
+        values: '43200x400'
+    promql_expr_test:
+      - {expr: *firing, eval_time: 179m, exp_samples: []}
+      - expr: *firing
+        eval_time: 250m
+        exp_samples:
+          - {labels: '{alertname="StintClusterCertificateEnds",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintPortCertificateEnds",severity="ticket"}', value: 1}
+      - expr: *firing
+        eval_time: 290m
+        exp_samples:
+          - {labels: '{alertname="StintClusterCertificateEnds",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintClusterCertificateEnds",severity="page"}', value: 1}
+          - {labels: '{alertname="StintPortCertificateEnds",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintPortCertificateEnds",severity="page"}', value: 1}
+      - {expr: *firing, eval_time: 305m, exp_samples: []}
+
   # nginx restarts at 5 min, which takes seconds. From 10 min on, it is down.
   - name: StintProxyDown
     interval: 15s

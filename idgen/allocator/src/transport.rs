@@ -1,5 +1,6 @@
 //! Connections between nodes. Traits open and accept them, so that a simulated network can replace TCP.
 
+mod certificate;
 pub(crate) mod mismatch;
 mod tls;
 
@@ -15,6 +16,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use certificate::{Certificate, CertificateSlot, tidy_pem};
 pub use stint_ports::names;
 pub use tls::{Tls, TlsError, TlsFiles};
 

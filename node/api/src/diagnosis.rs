@@ -2,6 +2,7 @@
 //! "Cluster" show it.
 
 mod advice;
+mod certificates;
 mod losses;
 
 use serde::Serialize;

@@ -6,3 +6,4 @@ pub mod diagnosis;
 pub mod http;
 pub mod problem;
 pub mod resp;
+pub mod tls;

@@ -19,13 +19,13 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 pub use self::session::Commands;
 use self::session::Session;
 pub use self::transaction::TransactionMemory;
 use crate::http::server::LostConnections;
+use crate::tls::Handshakes;
 
 /// How many bytes a connection reads at once, and how many it collects before it writes.
 const BUFFER: usize = 4096;
@@ -39,7 +39,7 @@ pub struct RespServer {
     /// The use cases, limits and metrics that commands need.
     pub commands: Commands,
     /// Set if clients must use TLS.
-    pub tls: Option<TlsAcceptor>,
+    pub tls: Option<Handshakes>,
     /// The maximum number of open connections. Further connections are closed at once.
     pub max_connections: usize,
     pub lost: LostConnections,
@@ -83,8 +83,9 @@ impl RespServer {
         rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
         let session = Session::new(&self.commands, peer.ip());
         let Some(tls) = &self.tls else { return self.converse(stream, session).await };
-        match self.stopping.run_until_cancelled(timeout(self.timeout, tls.accept(stream))).await {
-            Some(stream) => self.converse(stream??, session).await,
+        let handshake = tls.accept(stream, self.timeout, "-ERR this port needs TLS: use rediss://\r\n");
+        match self.stopping.run_until_cancelled(handshake).await.flatten() {
+            Some(stream) => self.converse(stream, session).await,
             None => Ok(()),
         }
     }

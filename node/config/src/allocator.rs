@@ -1,5 +1,6 @@
 //! Checks the configuration for `stint allocator`: errors and warnings.
 
+use super::Role;
 use super::cluster::ClusterConfig;
 use super::error::ConfigError;
 use super::load::Loaded;
@@ -34,7 +35,7 @@ impl Loaded {
             ));
         }
         problems.extend(self.peer_problems());
-        problems.extend(self.shared_port(("cluster.listen", cluster.listen)));
+        problems.extend(self.shared_ports(Role::Allocator));
         let lacks_secret = cluster.secret.is_none() && !is_on_one_machine(cluster);
         if lacks_secret {
             problems.push(self.problem(

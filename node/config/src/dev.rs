@@ -4,8 +4,7 @@ use std::fmt::Display;
 
 use super::error::ConfigError;
 use super::load::Loaded;
-use super::value::ListenAddress;
-use super::{Config, IdSourceKind};
+use super::{Config, IdSourceKind, Role};
 
 impl Loaded {
     /// Checks that the settings don't require anything that `stint dev` doesn't have.
@@ -35,17 +34,8 @@ impl Loaded {
         ];
         let unsupported = unsupported.into_iter().filter(|(_, is_set, _)| *is_set);
         let mut problems: Vec<_> = unsupported.map(|(key, _, advice)| self.problem(key, advice)).collect();
-        problems.extend(self.shared_port(("http.listen", self.config.http.listen)));
+        problems.extend(self.shared_ports(Role::Dev));
         ConfigError::check(problems)
-    }
-
-    /// The problem to report if the admin port has the same address as the role's other port.
-    pub(super) fn shared_port(&self, (key, listen): (&str, ListenAddress)) -> Option<String> {
-        let (admin, other) = (self.config.admin.listen.get(), listen.get());
-        let overlaps = admin.ip() == other.ip() || admin.ip().is_unspecified() || other.ip().is_unspecified();
-        (admin.port() != 0 && admin.port() == other.port() && overlaps).then(|| {
-            self.problem("admin.listen", format_args!("{admin} is already used by `{key}`: choose another port"))
-        })
     }
 
     /// Formats a problem as one line, with the setting and its source.

@@ -22,6 +22,7 @@ mod load;
 mod log;
 mod log_modules;
 mod pages;
+mod ports;
 mod rules;
 mod secret;
 mod serve;
@@ -96,6 +97,8 @@ impl Role {
 pub struct Config {
     /// The public port.
     pub http: HttpConfig,
+    /// The same routes over TLS.
+    pub https: PortConfig,
     /// The names and targets of links.
     pub links: LinksConfig,
     /// The look of the pages.
@@ -103,7 +106,7 @@ pub struct Config {
     /// The admin port.
     pub admin: AdminConfig,
     /// The port for the Redis protocol.
-    pub resp: RespConfig,
+    pub resp: PortConfig,
     /// Access without an API key, and the admin key.
     pub auth: AuthConfig,
     /// Single sign-on.
@@ -133,11 +136,11 @@ pub struct AdminConfig {
     pub listen: ListenAddress,
 }
 
-/// Section `resp`.
+/// Sections `https` and `resp`.
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub struct RespConfig {
-    /// The address on which to serve the Redis protocol. `None` disables it.
+pub struct PortConfig {
+    /// The address to listen on. `None` disables the port.
     #[serde(with = "text::optional")]
     pub listen: Option<ListenAddress>,
     /// The file with the certificate chain for TLS.
@@ -198,7 +201,9 @@ impl Config {
             AnonymousCreate::Auto => {
                 // If the public URL isn't a loopback address, a local proxy probably forwards requests from everybody.
                 let is_private = self.http.public_url.as_ref().is_none_or(WebUrl::is_loopback);
-                role == Role::Dev && self.http.listen.is_loopback() && is_private
+                let is_local =
+                    self.http.listen.is_loopback() && self.https.listen.is_none_or(ListenAddress::is_loopback);
+                role == Role::Dev && is_local && is_private
             }
         }
     }

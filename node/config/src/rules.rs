@@ -21,8 +21,8 @@ const MIN_SECRET: usize = 16;
 /// Validates the configuration. Returns each violation as a setting and a message, such as
 /// `("ids.min_block", "must be at least 1")`.
 pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
-    let Config { http, resp, ids, cluster, database, cache, clicks, .. } = config;
-    let mut broken = [secrets(config), config.sso.broken()].concat();
+    let Config { http, ids, cluster, database, cache, clicks, .. } = config;
+    let mut broken = [secrets(config), tls_files(config), config.sso.broken()].concat();
     let mut check = |key, is_broken, message: &dyn Display| {
         if is_broken {
             broken.push((key, message.to_string()));
@@ -51,8 +51,6 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("ids.max_block", is_small, &format_args!("must be at least `ids.min_block` ({})", ids.min_block));
     let is_own = ids.warm.iter().any(|name| name.is_links() || name.is_snowflake());
     check("ids.warm", is_own, &"can't contain `links` or `snowflake`: nodes prepare these by themselves");
-    check("resp.cert", resp.cert.is_none() && resp.key.is_some(), &"is missing: TLS needs `cert` and `key`");
-    check("resp.key", resp.key.is_none() && resp.cert.is_some(), &"is missing: TLS needs `cert` and `key`");
     check("cluster.node_id", cluster.node_id == 0, &"must be at least 1");
     check("cluster.round_trip", cluster.round_trip.get().as_millis() > 500, &"must be at most 500ms");
     check("cluster.ordered_window", cluster.ordered_window > 1_000_000, &"must be at most 1000000");
@@ -63,12 +61,6 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     }
     if let Some(id) = &cluster.id {
         check("cluster.id", !is_hex_128(id), &format_args!("{id:?} is not 32 hexadecimal digits"));
-    }
-    let tls = &cluster.tls;
-    let tls = [("cluster.tls.cert", &tls.cert), ("cluster.tls.key", &tls.key), ("cluster.tls.ca", &tls.ca)];
-    for (key, file) in tls {
-        let is_missing = file.is_none() && tls.iter().any(|(_, other)| other.is_some());
-        check(key, is_missing, &"is missing: TLS needs `cert`, `key` and `ca`");
     }
     check("database.pool_size", database.pool_size == 0, &"must be at least 1");
     check("cache.l1_entries", cache.l1_entries == 0, &"must be at least 1");
@@ -116,4 +108,21 @@ fn is_hex_128(text: &str) -> bool {
 fn is_origin(text: &str) -> bool {
     !text.contains(['*', '@'])
         && Url::parse(text).is_ok_and(|url| url.has_host() && url[..Position::BeforePath] == *text)
+}
+
+/// The files that are missing although other settings of their section ask for TLS.
+fn tls_files(Config { https, resp, cluster, .. }: &Config) -> Vec<(&'static str, String)> {
+    let mut broken = Vec::new();
+    let mut check = |files: &[(&'static str, &Option<String>)], is_required: bool, needed: &str| {
+        if is_required || files.iter().any(|(_, file)| file.is_some()) {
+            let missing = files.iter().filter(|(_, file)| file.is_none());
+            broken.extend(missing.map(|(key, _)| (*key, format!("is missing: TLS needs {needed}"))));
+        }
+    };
+    check(&[("https.cert", &https.cert), ("https.key", &https.key)], https.listen.is_some(), "`cert` and `key`");
+    check(&[("resp.cert", &resp.cert), ("resp.key", &resp.key)], false, "`cert` and `key`");
+    let tls = &cluster.tls;
+    let files = [("cluster.tls.cert", &tls.cert), ("cluster.tls.key", &tls.key), ("cluster.tls.ca", &tls.ca)];
+    check(&files, false, "`cert`, `key` and `ca`");
+    broken
 }

@@ -3,7 +3,7 @@
 use super::allocator::NO_SECRET;
 use super::error::ConfigError;
 use super::load::Loaded;
-use super::{Config, IdSourceKind};
+use super::{Config, IdSourceKind, Role};
 
 impl Loaded {
     /// Checks that `stint serve` has all required settings, and that they fit together.
@@ -14,7 +14,7 @@ impl Loaded {
         let mut problems = self.fallback_problems();
         problems.extend(self.source_problems());
         problems.extend(self.client_problems());
-        problems.extend(self.shared_port(("http.listen", self.config.http.listen)));
+        problems.extend(self.shared_ports(Role::Serve));
         if !self.config.ids.only && self.config.database.primary_urls.is_empty() {
             problems.push(self.problem(
                 "database.primary_urls",

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ClientConfig, Error, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::server::WantsServerCert;
+use tokio_rustls::rustls::{ClientConfig, ConfigBuilder, RootCertStore, ServerConfig};
 
 /// The algorithms of the crate `ring`, which the driver for Postgres and the allocators use too.
 #[expect(deprecated, reason = "rustls prefers aws-lc for its post-quantum algorithms, but that is slow to compile")]
@@ -22,9 +22,9 @@ pub fn client(roots: RootCertStore) -> ClientConfig {
 }
 
 /// A server that asks clients for no certificate.
-pub fn server(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<ServerConfig, Error> {
+pub fn server() -> ConfigBuilder<ServerConfig, WantsServerCert> {
     ServerConfig::builder_with_provider(Arc::new(provider()))
-        .with_safe_default_protocol_versions()?
+        .with_safe_default_protocol_versions()
+        .expect("ring supports them")
         .with_no_client_auth()
-        .with_single_cert(chain, key)
 }

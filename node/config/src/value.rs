@@ -129,6 +129,11 @@ impl WebUrl {
         Self(format!("http://{}", SocketAddr::new(ip, address.port())))
     }
 
+    /// Like [`Self::of_listener`], for a port with TLS.
+    pub fn of_https_listener(address: SocketAddr) -> Self {
+        Self(Self::of_listener(address).0.replacen("http", "https", 1))
+    }
+
     /// The URL, without a trailing slash.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -23,12 +23,12 @@ const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_pro
      auth.anonymous_create auth.admin_key ids.source ids.fallback ids.headroom ids.min_block ids.max_block \
      cluster.allocators codes.key database.primary_urls cache.redis_url cache.l1_entries cache.l1_ttl \
      clicks.queue_size clicks.keep_days clicks.keep_quarter_hour_days clicks.country_database clicks.country_header \
-     clicks.count_interval trace.endpoint trace.one_in";
+     clicks.count_interval trace.endpoint trace.one_in https.listen https.cert https.key";
 /// The settings of the public port that an allocator uses with `cluster.serve_ids`.
 const ID_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_proxies http.drain_delay http.max_body_size \
      http.request_timeout http.limits.guess pages.name pages.color pages.logo resp.listen resp.cert resp.key \
      auth.keys_path auth.admin_key ids.warm ids.source ids.headroom ids.min_block ids.max_block cluster.allocators \
-     trace.endpoint trace.one_in";
+     trace.endpoint trace.one_in https.listen https.cert https.key";
 /// Settings for single sign-on.
 const SSO_SETTINGS: &str = "sso.issuer sso.client_id sso.client_secret sso.label sso.scopes sso.ca sso.domains \
      sso.only sso.groups sso.groups_claim sso.default_team sso.default_role sso.roles sso.operator_groups";
@@ -64,6 +64,7 @@ impl Loaded {
     pub fn warnings(&self, role: Role) -> Vec<String> {
         let mut warnings = self.unused(role);
         warnings.extend(self.config.trace.warning());
+        warnings.extend(self.https_warning(role));
         match role {
             Role::Dev => {}
             Role::Serve => warnings.extend(self.serve_warnings()),

@@ -6,6 +6,7 @@ pub mod admission;
 pub mod alias;
 pub mod alias_length;
 pub mod bin;
+pub mod certificate;
 pub mod claims;
 pub mod color;
 pub mod database;

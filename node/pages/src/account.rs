@@ -3,23 +3,23 @@
 use std::sync::Arc;
 
 use askama::Template;
+use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
-use stint_api::http::limits::Sender;
 use stint_api::http::state::Api;
 use stint_model::domain::person::{Person, Rank};
 use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
-use super::login::{Guesser, continue_session};
+use super::guesser::Guesser;
+use super::login::continue_session;
 use super::people::{refusal_status, title};
 
 /// The page says "Saved" if its address ends like this.
@@ -79,11 +79,12 @@ async fn rename(
 
 async fn change_password(
     State(api): State<Arc<Api>>,
-    sender: Option<Extension<Sender>>,
+    guesser: Guesser,
     CheckedForm { session, form }: CheckedForm<PasswordForm>,
 ) -> Result<Response, Problem> {
-    let (shown, guesser) = (AccountPage::new(&api, &session)?, Guesser::admit(&api, sender)?);
-    let refused = match api.people.change_password(&session.identity, &form.old, &form.new).await {
+    let shown = AccountPage::new(&api, &session)?;
+    guesser.admit(&api)?;
+    let refused = match api.people.change_password(&session.identity, guesser.client, &form.old, &form.new).await {
         Ok(credential) => return Ok(continue_session(&api, &session, &credential, SAVED)),
         Err(PeopleError::WrongPassword) => {
             guesser.note(&api).await?;

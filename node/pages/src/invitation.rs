@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use askama::Template;
+use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use axum::routing::get;
-use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::account;
 use stint_api::http::error::Problem;
@@ -16,13 +16,13 @@ use stint_api::http::extract::Query;
 use stint_api::http::html::form::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::{Layout, Section, page};
-use stint_api::http::limits::Sender;
 use stint_api::http::state::Api;
 use stint_model::ports::people_store::Invitation;
 use stint_service::people::invitations::{Offer, Step};
 use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
-use super::login::{Guesser, begin_session};
+use super::guesser::Guesser;
+use super::login::begin_session;
 use super::people::{help, title};
 
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -72,16 +72,12 @@ async fn show(State(api): State<Arc<Api>>, Query(Link { token }): Query<Link>) -
     Ok(response)
 }
 
-async fn accept(
-    State(api): State<Arc<Api>>,
-    sender: Option<Extension<Sender>>,
-    request: Request,
-) -> Result<Response, Problem> {
+async fn accept(State(api): State<Arc<Api>>, guesser: Guesser, request: Request) -> Result<Response, Problem> {
     let (parts, body) = request.into_parts();
     refuse_other_sites(&api, &parts.headers)?;
-    let guesser = Guesser::admit(&api, sender)?;
+    guesser.admit(&api)?;
     let entered: Entered = parse_fields(&read_fields(&api, &parts.headers, body, SMALL_FORM).await?)?;
-    match api.people.accept(account::party(), &entered.token, &entered.name, &entered.password).await {
+    match api.people.accept(account::party(), guesser.client, &entered.token, &entered.name, &entered.password).await {
         Ok(signed_in) => Ok(begin_session(&api, signed_in, "/ui/links")),
         Err(PeopleError::NoInvitation) => Ok(gone(&api)),
         Err(error @ PeopleError::WrongPassword) => {

@@ -9,6 +9,7 @@ mod changes;
 mod cluster;
 mod domain_choice;
 mod domains;
+mod guesser;
 mod home;
 mod ids;
 mod import;

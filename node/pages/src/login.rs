@@ -3,21 +3,20 @@
 use std::sync::Arc;
 
 use askama::Template;
+use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::account;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::Query;
 use stint_api::http::html::form::{SMALL_FORM, check_token, parse_fields, read_fields, refuse_other_sites};
-use stint_api::http::html::format::day;
+use stint_api::http::html::format::{day, sentence};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::cookie;
 use stint_api::http::html::session::Session;
-use stint_api::http::limits::Sender;
 use stint_api::http::sessions::Ticket;
 use stint_api::http::state::{Api, IdApi};
 use stint_model::domain::access::ApiKeyHash;
@@ -26,6 +25,8 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_service::keys::KeyEnd;
 use stint_service::people::{PeopleError, SignedIn};
 use url::{Position, Url};
+
+use super::guesser::Guesser;
 
 pub(super) fn routes<S>(api: &Arc<IdApi>, database: Option<&Arc<Api>>) -> Router<S> {
     let site = Arc::new(Site { api: Arc::clone(api), database: database.cloned() });
@@ -55,8 +56,12 @@ struct Login {
     /// Whether the visitor submitted a form after the end of their session.
     is_unsaved: bool,
     is_wrong: bool,
-    /// A message that the entered API key, or the last session's API key, has expired or was revoked.
+    /// A message that an API key has expired or was revoked, or that the tries for a password are used up.
     ended: Option<String>,
+    /// The name of the session's cookie, and whether it is `Secure` even on the plain port. A script tries such a cookie.
+    cookie: &'static str,
+    is_cookie_secure: bool,
+    https_port: Option<u16>,
 }
 
 /// What the page asks for.
@@ -94,29 +99,6 @@ struct Entered {
     next: String,
 }
 
-/// Applies the rate limit on wrong passwords and API keys to the client of one request.
-#[derive(Clone, Copy)]
-pub(super) struct Guesser(Option<Sender>);
-
-impl Guesser {
-    /// Refuses a sender who has guessed too often.
-    pub(super) fn admit(api: &IdApi, sender: Option<Extension<Sender>>) -> Result<Self, Problem> {
-        let sender = sender.map(|Extension(sender)| sender);
-        if let Some(Sender(client)) = sender {
-            api.clients.limits.admit(client)?;
-        }
-        Ok(Self(sender))
-    }
-
-    /// Counts a wrong guess.
-    pub(super) async fn note(self, api: &IdApi) -> Result<(), Problem> {
-        if let Some(Sender(client)) = self.0 {
-            api.clients.limits.note_guess(client).await?;
-        }
-        Ok(())
-    }
-}
-
 impl Login {
     /// Chooses the form. `address` is `Some` to ask for the password form, which is shown only if passwords are in use.
     async fn new(Site { api, database }: &Site, next: String, address: Option<String>) -> Self {
@@ -133,7 +115,18 @@ impl Login {
         };
         let layout = Layout::new(api, None, Section::None);
         let sso_label = api.settings.sso_label.clone().filter(|_| api.has_links());
-        Self { layout, next, sso_label, form, is_unsaved: false, is_wrong: false, ended: None }
+        Self {
+            layout,
+            next,
+            sso_label,
+            form,
+            is_unsaved: false,
+            is_wrong: false,
+            ended: None,
+            cookie: api.sessions.cookie,
+            is_cookie_secure: api.settings.public_url.starts_with("https:"),
+            https_port: api.settings.https_port,
+        }
     }
 }
 
@@ -154,19 +147,22 @@ async fn why_ended(site: &Site, key: ApiKeyHash) -> Option<String> {
     Some(format!("Your API key {what} on {}. Ask an admin of your team for a new one.", day(at)))
 }
 
-async fn sign_in(
-    State(site): State<Arc<Site>>,
-    sender: Option<Extension<Sender>>,
-    request: Request,
-) -> Result<Response, Problem> {
+async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Request) -> Result<Response, Problem> {
     let (api, (parts, body)) = (&site.api, request.into_parts());
     refuse_other_sites(api, &parts.headers)?;
-    let guesser = Guesser::admit(api, sender)?;
     let fields = read_fields(api, &parts.headers, body, SMALL_FORM).await?;
     let Entered { key, mut address, password, next } = parse_fields(&fields)?;
     let (address, mut ended) = (address.pop().filter(|_| api.has_links()), None);
     if let (Some(address), Some(database)) = (&address, &site.database) {
-        match database.people.sign_in(account::party(), address, &password).await {
+        guesser.admit(api)?;
+        match database.people.sign_in(account::party(), guesser.client, address, &password).await {
+            Err(error @ PeopleError::TooManyTries { retry_after }) => {
+                api.failed_sign_ins.too_many_tries.increment(1);
+                let login = Login::new(&site, next, Some(address.clone())).await;
+                let shown =
+                    page(StatusCode::TOO_MANY_REQUESTS, &Login { ended: Some(sentence(&error.to_string())), ..login });
+                return Ok(([(header::RETRY_AFTER, retry_after)], shown).into_response());
+            }
             Err(PeopleError::WrongPassword) => api.failed_sign_ins.wrong_password.increment(1),
             signed_in => return Ok(begin_session(api, signed_in?, &next)),
         }

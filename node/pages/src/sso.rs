@@ -3,17 +3,16 @@
 use std::sync::Arc;
 
 use askama::Template;
+use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::account;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
 use stint_api::http::html::layout::{Layout, Section, page};
-use stint_api::http::limits::Sender;
 use stint_api::http::sso::{CALLBACK, START, Site, Sso};
 use stint_api::http::state::Api;
 use stint_model::domain::admission::NotAdmitted;
@@ -21,7 +20,8 @@ use stint_model::ports::identity_provider::ProviderError;
 use stint_service::sso::{Callback, Refusal};
 use url::form_urlencoded::byte_serialize;
 
-use super::login::{Guesser, begin_session};
+use super::guesser::Guesser;
+use super::login::begin_session;
 
 const ASK: &str = "Ask whoever runs this site";
 
@@ -79,7 +79,7 @@ async fn start(
 
 async fn finish(
     State(api): State<Arc<Api>>,
-    sender: Option<Extension<Sender>>,
+    guesser: Guesser,
     headers: HeaderMap,
     Query(back): Query<Callback>,
 ) -> Result<Response, Problem> {
@@ -88,7 +88,8 @@ async fn finish(
     let next = next.unwrap_or_default();
     // Count each authorization code against the rate limit on guesses before asking the provider. If it were counted
     // afterwards, a client could disconnect to avoid the limit.
-    Guesser::admit(&api, sender)?.note(&api).await?;
+    guesser.admit(&api)?;
+    guesser.note(&api).await?;
     let mut response = match sso.service.finish(&api.people, account::party(), attempt.as_ref(), &back).await? {
         Ok(signed_in) => private(begin_session(&api, signed_in, &next)),
         Err(refusal) => return Ok(private(explain(&api, refusal, &next))),

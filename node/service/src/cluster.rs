@@ -16,6 +16,7 @@ use std::time::Duration;
 pub use findings::{Bound, Finding};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
+use stint_model::domain::certificate::ServedCertificate;
 use stint_model::domain::database::Database;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::domain::warning::Warning;
@@ -91,6 +92,8 @@ pub struct Overview {
     pub refusals: Vec<String>,
     /// What else is wrong with settings, files or servers, each with its cure.
     pub warnings: Vec<Warning>,
+    /// The certificates of this process.
+    pub certificates: Vec<ServedCertificate>,
     /// The requests and background tasks that keep failing.
     pub failing: Vec<Failing>,
     /// The work that the node keeps dropping, and how much of it.

@@ -6,7 +6,6 @@ use std::collections::HashMap;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
@@ -17,11 +16,9 @@ use stint_model::domain::person::Team;
 use stint_model::durable::sync_directory_of;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::error_chain::Chain;
+use stint_tasks::watched_files::{Settled, WatchedFiles};
 
 use stint_telemetry::metrics::KeyMetrics;
-
-/// How often the file is read.
-const READ_EVERY: Duration = Duration::from_secs(1);
 
 type Keys = HashMap<ApiKeyHash, Arc<Identity>>;
 
@@ -102,16 +99,11 @@ impl KeysFile {
 
     /// Follows the changes of the file; never returns.
     pub async fn watch(self: Arc<Self>, metrics: KeyMetrics) {
-        let (mut last, mut is_applied) = (None, false);
+        let mut file = WatchedFiles::new(vec![self.path.clone()], u64::MAX);
         let mut error = None;
         loop {
-            tokio::time::sleep(READ_EVERY).await;
-            let text = tokio::fs::read_to_string(&self.path).await;
-            // Apply the file only after two reads gave the same text, because an editor may be in the middle of writing
-            // it.
-            if text.as_ref().ok() != last.as_ref() {
-                (last, is_applied) = (text.ok(), false);
-            } else if !std::mem::replace(&mut is_applied, true) {
+            if let Some(Settled { mut contents, is_new: true }) = file.read().await {
+                let text = contents.remove(0).and_then(|bytes| io::read_to_string(&bytes[..]));
                 let keys = parse(&self.path, text);
                 error = keys.as_ref().err().map(|error| Chain(error).to_string());
                 self.apply(keys, &metrics);

@@ -11,7 +11,7 @@ use super::short_domains::KnownDomains;
 /// The standard ports of HTTP and HTTPS. A host usually serves the same site on both.
 const WEB_PORTS: [u16; 2] = [80, 443];
 
-/// The addresses of this service: its public URL, its further domains, and the address of its listener.
+/// The addresses of this service: its public URL, its further domains, and the addresses of its listeners.
 #[derive(Clone, Debug)]
 pub struct OwnHost {
     /// The further domains.
@@ -19,8 +19,7 @@ pub struct OwnHost {
     host: Host,
     port: u16,
     path: String,
-    listener: Host,
-    listener_port: u16,
+    listeners: Vec<(Host, u16)>,
 }
 
 /// A host, regardless of how it is spelled.
@@ -33,20 +32,20 @@ enum Host {
 }
 
 impl OwnHost {
-    /// Creates this for the service with `public_url` that listens at `listener`. `None` if the URL has no host.
-    pub fn new(public_url: &TargetUrl, listener: SocketAddr) -> Option<Self> {
+    /// Creates this for the service with `public_url` that listens at `listeners`. `None` if the URL has no host.
+    pub fn new(public_url: &TargetUrl, listeners: impl IntoIterator<Item = SocketAddr>) -> Option<Self> {
         let (host, port) = public_url.authority()?;
         let path = public_url.path().trim_end_matches('/').to_owned();
-        let (listener, listener_port) = (Host::at(listener.ip()), listener.port());
+        let listeners = listeners.into_iter().map(|listener| (Host::at(listener.ip()), listener.port())).collect();
         let domains = Arc::new(KnownDomains::new(host.clone()));
-        Some(Self { domains, host: Host::of(&host), port, path, listener, listener_port })
+        Some(Self { domains, host: Host::of(&host), port, path, listeners })
     }
 
     /// If `target` leads back to this service, returns the target's host.
     pub fn matching_host(&self, target: &TargetUrl) -> Option<String> {
         let (name, port) = target.authority()?;
         let host = Host::of(&name);
-        let is_listener = host == self.listener && port == self.listener_port;
+        let is_listener = self.listeners.iter().any(|(own_host, own_port)| host == *own_host && port == *own_port);
         (is_listener || self.is_public(target, &host, port) || self.further(&name, port).is_some()).then_some(name)
     }
 
@@ -57,11 +56,12 @@ impl OwnHost {
         Some((further.unwrap_or(NameSet::FIRST), target.path().strip_prefix(prefix)?.strip_prefix('/')?.to_owned()))
     }
 
-    /// The link names that work at `host` and `port`, if that is a further domain. The listener's port counts too,
+    /// The link names that work at `host` and `port`, if that is a further domain. A listener's port counts too,
     /// because a URL can bypass the proxy.
     fn further(&self, host: &str, port: u16) -> Option<NameSet> {
         let domain = self.domains.by_host(host)?;
-        (WEB_PORTS.contains(&port) || domain.settings.port == Some(port) || port == self.listener_port)
+        let is_listener = self.listeners.iter().any(|(_, own_port)| port == *own_port);
+        (WEB_PORTS.contains(&port) || domain.settings.port == Some(port) || is_listener)
             .then(|| self.domains.names_of_request(host.as_bytes()))
     }
 
@@ -117,7 +117,7 @@ mod tests {
     ];
 
     fn own(public_url: &str, listener: &str) -> OwnHost {
-        OwnHost::new(&public_url.parse().unwrap(), listener.parse().unwrap()).unwrap()
+        OwnHost::new(&public_url.parse().unwrap(), [listener.parse().unwrap()]).unwrap()
     }
 
     fn leads_back(own: &OwnHost, target: &str) -> bool {

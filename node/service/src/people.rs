@@ -12,6 +12,7 @@ mod single_sign_on;
 pub mod teams;
 #[cfg(test)]
 mod tests;
+mod tries;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -28,6 +29,7 @@ use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 
+use self::tries::PasswordTries;
 use super::audit::AuditLog;
 use super::keys::IdentifyCallers;
 use super::known_people::KnownPeople;
@@ -52,6 +54,7 @@ pub struct ManagePeople {
     passwords: Passwords,
     /// Limits how many passwords can wait to be checked or hashed.
     attempts: Shares,
+    tries: PasswordTries,
     strangers_lookups: Semaphore,
     /// Caches that at least one person has a password. It is never reset.
     has_passwords: AtomicBool,
@@ -92,6 +95,9 @@ pub enum PeopleError {
     /// The address is unknown, or the password is wrong. Nobody learns which.
     #[error("the address or the password is wrong")]
     WrongPassword,
+    /// This client has sent too many wrong passwords for this address. The password wasn't checked.
+    #[error("too many wrong passwords; try again in {retry_after} s")]
+    TooManyTries { retry_after: u64 },
     /// A new password is too short or too long.
     #[error("use {MIN_PASSWORD_LENGTH} to 300 characters, without tabs and line breaks")]
     UnfitPassword,
@@ -163,6 +169,7 @@ impl ManagePeople {
             callers,
             passwords: Passwords::new(Arc::clone(&entropy)),
             attempts: Shares::new("sign-ins", Sizes { total: 96, owner: 8, strangers: 64, stranger: 8 }),
+            tries: PasswordTries::new(Arc::clone(&audit.clock)),
             strangers_lookups: Semaphore::new(STRANGERS_LOOKUPS),
             has_passwords: AtomicBool::new(false),
             audit,

@@ -13,7 +13,7 @@ use stint_allocator::group::{GroupOptions, Storage};
 use stint_allocator::log_store::LogStore;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions, MemberTask};
 use stint_allocator::server::RpcServer;
-use stint_allocator::transport::Connections;
+use stint_allocator::transport::{Connections, Tls};
 use stint_api::http::server::{self, bind};
 use stint_config::Config;
 use stint_model::domain::periods::period_at;
@@ -26,7 +26,8 @@ use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool
 
 use self::own_node::start_own_node;
 use super::api::configured_keys;
-use super::coordination::{certificates, dialer, report_certificate_expiry, secret};
+use super::certificates::WatchedCertificate;
+use super::coordination::{certificates, dialer, secret};
 use super::frontend::{Frontend, Ports, bind_admin};
 use super::{CLOSED_WITHIN, Runtime, ServeNode};
 use crate::data_dir::DataDir;
@@ -88,7 +89,6 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let tls = certificates(&config.cluster)?;
     let dir = DataDir::open(&config.cluster.data_dir)?;
     let registry = Registry::new()?;
-    report_certificate_expiry(tls.as_ref(), &registry);
     let connections = Connections::with_round_trip(config.cluster.round_trip.get());
     let mut group = GroupOptions::new(Arc::clone(&runtime.clock), Arc::clone(&runtime.entropy));
     let raft_metrics = member_metrics(&registry);
@@ -99,6 +99,9 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let (member, task) = AllocatorMember::new(storage, dialer(tls.clone()), connections.clone(), options);
 
     let background = Tasks::default();
+    if let Some(tls) = tls.clone() {
+        own_certificate(config, tls, Arc::clone(&member)).watch(&background, &registry, Arc::clone(&runtime.clock));
+    }
     let server = RpcServer::new(Arc::clone(&member), tls.clone(), connections.clone());
     listen(&background, server, listener)?;
     let failure = Arc::new(OnceLock::new());
@@ -139,6 +142,14 @@ fn member_options(config: &Config, bootstrap: bool, group: GroupOptions) -> Memb
     MemberOptions { peers, bootstrap, secret: secret(&config.cluster), cluster_id: config.cluster.id.clone(), group }
 }
 
+/// The member's certificate, which must name the address that the group has for the member, or else the configured one.
+fn own_certificate(config: &Config, tls: Tls, member: Arc<AllocatorMember>) -> WatchedCertificate {
+    let itself = config.cluster.peers.iter().find(|peer| peer.node_id == config.cluster.node_id);
+    let configured = itself.map(|peer| peer.address.to_string());
+    let own_address = move || member.group().and_then(|group| group.own_address()).or_else(|| configured.clone());
+    WatchedCertificate::of_cluster(&config.cluster.tls, tls, own_address)
+}
+
 fn listen(background: &Tasks, server: RpcServer, listener: TcpListener) -> anyhow::Result<()> {
     let listener = server::listen(listener).context("the allocator's port (cluster.listen)")?;
     background.start_endless("allocator's port", server.run(listener));
@@ -169,11 +180,11 @@ async fn hand_over(member: &AllocatorMember) {
 }
 
 impl AllocatorNode {
-    /// The address of the HTTP API, if this allocator serves IDs.
-    pub fn api_address(&self) -> Option<SocketAddr> {
+    /// The node in this process, if this allocator serves IDs.
+    pub fn own_node(&self) -> Option<&ServeNode> {
         match &self.front {
             Front::Admin(_) => None,
-            Front::Node(node) => Some(node.address),
+            Front::Node(node) => Some(node),
         }
     }
 

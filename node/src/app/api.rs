@@ -200,6 +200,7 @@ pub(super) fn http_settings(config: &Config, role: Role, ports: &Ports) -> anyho
         // With another public URL, `stint dev` is somebody's shortener, whose visitors have no use for IDs.
         advertises_ids: role == Role::Dev && is_local,
         resp: ports.resp(),
+        https_port: ports.https_address.map(|address| address.port()),
         brand: brand(&config.pages)?,
         languages: languages(&config.pages)?,
         redirect_status: StatusCode::from_u16(config.http.redirect_status.get()).expect("it was checked: 301 to 308"),

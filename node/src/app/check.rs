@@ -1,37 +1,56 @@
 //! The startup checks that need no running node. `stint config check` runs them, to report errors before a start.
 
-use stint_config::{Config, Role};
+use stint_config::{Config, ListenAddress, Role};
+use stint_model::domain::certificate::{ServedCertificate, TlsPort};
 use stint_model::domain::warning::Warning;
+use stint_model::ports::clock::SystemClock;
 use stint_storage::postgres::servers::Servers;
 
 use super::api::configured_keys;
 use super::brand::{brand, languages};
+use super::certificates::WatchedCertificate;
 use super::coordination::certificates;
-use super::frontend::resp_tls;
 use super::link_settings::LinkSettings;
 use super::serve::{database_servers, redis_server};
+
+/// What a start would find in its files, other than errors.
+#[derive(Debug, Default)]
+pub struct StartReport {
+    /// About the files that only links need.
+    pub warnings: Vec<Warning>,
+    pub certificates: Vec<ServedCertificate>,
+}
 
 /// Reads addresses and files in the same way as a start in this role. Connects to nothing and writes nothing.
 ///
 /// # Errors
 /// The error with which the start would fail.
-pub fn check_start(config: &Config, role: Role) -> anyhow::Result<Vec<Warning>> {
-    let mut warnings = Vec::new();
+pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
+    let mut report = StartReport::default();
     if role != Role::Allocator || config.cluster.serve_ids {
         brand(&config.pages)?;
         languages(&config.pages)?;
-        let settings = LinkSettings::read(config, config.http.listen.get())?;
-        warnings.extend(settings.countries.and_then(|countries| countries.warning()));
+        let settings =
+            LinkSettings::read(config, config.http.listen.get(), config.https.listen.map(ListenAddress::get))?;
+        report.warnings.extend(settings.countries.and_then(|countries| countries.warning()));
         configured_keys(config)?;
-        resp_tls(&config.resp)?;
+        for (port, settings) in [(TlsPort::Https, &config.https), (TlsPort::Resp, &config.resp)] {
+            if let Some((certificate, _)) = WatchedCertificate::of_port(port, settings)? {
+                report.certificates.push(certificate.status(&SystemClock));
+            }
+        }
     }
     if role == Role::Dev {
-        return Ok(warnings);
+        return Ok(report);
     }
-    certificates(&config.cluster)?;
+    if let Some(tls) = certificates(&config.cluster)? {
+        report
+            .certificates
+            .push(WatchedCertificate::of_cluster(&config.cluster.tls, tls, || None).status(&SystemClock));
+    }
     if role == Role::Serve && !config.ids.only {
         redis_server(config)?;
         Servers::check_options(&database_servers(config))?;
     }
-    Ok(warnings)
+    Ok(report)
 }

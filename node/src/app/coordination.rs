@@ -8,7 +8,6 @@ use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, Dial, TcpDialer, Tls, TlsFiles};
 use stint_config::ClusterConfig;
-use stint_telemetry::metrics::{Registry, set_certificate_expiry};
 
 /// How long a command may take in total, over all allocators that it tries.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -46,13 +45,6 @@ pub(super) fn certificates(cluster: &ClusterConfig) -> anyhow::Result<Option<Tls
     };
     let [certificate, key, authorities] = [cert, key, ca].map(PathBuf::from);
     Ok(Some(Tls::load(&TlsFiles { certificate, key, authorities })?))
-}
-
-/// Publishes the expiry time of this node's certificate as a metric.
-pub(super) fn report_certificate_expiry(tls: Option<&Tls>, registry: &Registry) {
-    if let Some(tls) = tls {
-        set_certificate_expiry(registry, tls.expires_at());
-    }
 }
 
 /// Connects over TCP, with TLS if there are certificates.

@@ -43,6 +43,7 @@ use crate::data_dir::{DataDir, SecretKey};
 pub struct DevNode {
     /// The address of the public port.
     pub address: SocketAddr,
+    pub https_address: Option<SocketAddr>,
     pub admin_address: SocketAddr,
     /// What short URLs begin with.
     pub public_url: String,
@@ -69,7 +70,8 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     // Ports are bound first: a port in use is the most common mistake, and nothing has been changed yet.
     let ports = Ports::bind(config)?;
     let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
-    let link_settings = LinkSettings::read(config, address)?;
+    let https_address = ports.https_address;
+    let link_settings = LinkSettings::read(config, address, https_address)?;
     let settings = http_settings(config, Role::Dev, &ports)?;
     let keys = configured_keys(config)?;
     let dir = DataDir::open(&config.cluster.data_dir)?;
@@ -120,6 +122,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     start_housekeeping(&background, &registry, raft_metrics, &group);
     Ok(DevNode {
         address,
+        https_address,
         admin_address,
         public_url,
         admin_key_is_new: admin_key.new,

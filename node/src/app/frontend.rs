@@ -11,7 +11,9 @@ use stint_api::http::Routes;
 use stint_api::http::server::{LostConnections, Server, ServerLimits, bind, listen};
 use stint_api::http::state::{IdApi, RespPort};
 use stint_api::resp::{Commands, RespServer, TransactionMemory};
-use stint_config::{Config, RespConfig};
+use stint_api::tls::Handshakes;
+use stint_config::{Config, PortConfig};
+use stint_model::domain::certificate::TlsPort;
 use stint_model::ports::spawn::Spawn;
 use stint_service::cluster::InspectCluster;
 use stint_service::health::Health;
@@ -19,28 +21,37 @@ use stint_tasks::lifecycle::{Readiness, Tasks, raise_open_file_limit};
 use stint_telemetry::log;
 use stint_telemetry::losses::Loss;
 use stint_telemetry::metrics::{AdminMetrics, Registry, RespMetrics};
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
+use super::certificates::WatchedCertificate;
 
 /// Extra time after the shutdown deadline, in which the servers can report the connections that they aborted.
 const SLACK: Duration = Duration::from_millis(250);
+const HTTPS_PORT: &str = "the port for HTTPS (https.listen)";
 const RESP_PORT: &str = "the port for the Redis protocol (resp.listen)";
 
 /// The ports of a node that answers clients, bound but not open yet.
 pub(super) struct Ports {
     pub(super) address: SocketAddr,
+    pub(super) https_address: Option<SocketAddr>,
     pub(super) admin_address: SocketAddr,
     /// What short URLs begin with.
     pub(super) public_url: String,
     listener: TcpListener,
     admin_listener: TcpListener,
-    resp_listener: Option<TcpListener>,
-    resp_tls: Option<TlsAcceptor>,
+    https: Option<OptionalPort>,
+    resp: Option<OptionalPort>,
     frontend: Frontend,
+}
+
+/// The port for HTTPS or for the Redis protocol.
+struct OptionalPort {
+    listener: TcpListener,
+    address: SocketAddr,
+    kind: TlsPort,
+    tls: Option<(WatchedCertificate, ServerConfig)>,
 }
 
 /// The open ports of a node.
@@ -58,16 +69,24 @@ pub(super) fn bind_admin(config: &Config) -> anyhow::Result<TcpListener> {
     bind(config.admin.listen.get()).context("the admin port (admin.listen)")
 }
 
-/// Reads the certificate of the port for the Redis protocol, if it has one.
-pub(super) fn resp_tls(config: &RespConfig) -> anyhow::Result<Option<TlsAcceptor>> {
-    let (Some(cert), Some(key)) = (&config.cert, &config.key) else { return Ok(None) };
-    let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
-    let chain = chain.with_context(|| format!("can't read a certificate from {cert} (resp.cert)"))?;
-    // The error omits the path, because somebody may have put the private key itself into `resp.key`.
-    let key = PrivateKeyDer::from_pem_file(key).context("can't read a private key from the file resp.key")?;
-    let server = stint_config::tls::server(chain, key)
-        .with_context(|| format!("{cert} (resp.cert) has no certificate for the key in resp.key"))?;
-    Ok(Some(Arc::new(server).into()))
+impl OptionalPort {
+    fn bind(name: &'static str, kind: TlsPort, config: &PortConfig) -> anyhow::Result<Option<Self>> {
+        let Some(address) = config.listen else { return Ok(None) };
+        let listener = bind(address.get()).context(name)?;
+        Ok(Some(Self {
+            address: listener.local_addr()?,
+            listener,
+            kind,
+            tls: WatchedCertificate::of_port(kind, config)?,
+        }))
+    }
+
+    /// Begins to watch the certificate, if the port has one.
+    fn start_tls(&mut self, tasks: &Tasks, registry: &Registry, runtime: &Runtime) -> Option<Handshakes> {
+        let (certificate, server) = self.tls.take()?;
+        certificate.watch(tasks, registry, Arc::clone(&runtime.clock));
+        Some(Handshakes::new(server, registry.failed_handshakes(self.kind)))
+    }
 }
 
 impl Ports {
@@ -76,13 +95,15 @@ impl Ports {
         let admin_listener = bind_admin(config)?;
         let (address, admin_address) = (listener.local_addr()?, admin_listener.local_addr()?);
         let public_url = config.http.public_url_at(address).as_str().to_owned();
-        let resp_listener = config.resp.listen.map(|address| bind(address.get())).transpose().context(RESP_PORT)?;
-        let (resp_tls, frontend) = (resp_tls(&config.resp)?, Frontend::new(config));
-        Ok(Self { address, admin_address, public_url, listener, admin_listener, resp_listener, resp_tls, frontend })
+        let https = OptionalPort::bind(HTTPS_PORT, TlsPort::Https, &config.https)?;
+        let https_address = https.as_ref().map(|port| port.address);
+        let resp = OptionalPort::bind(RESP_PORT, TlsPort::Resp, &config.resp)?;
+        let frontend = Frontend::new(config);
+        Ok(Self { address, https_address, admin_address, public_url, listener, admin_listener, https, resp, frontend })
     }
 
     pub(super) fn resp(&self) -> Option<RespPort> {
-        Some(RespPort { address: self.resp_listener.as_ref()?.local_addr().ok()?, has_tls: self.resp_tls.is_some() })
+        self.resp.as_ref().map(|port| RespPort { address: port.address, has_tls: port.tls.is_some() })
     }
 
     /// Cancelled when the servers stop.
@@ -90,7 +111,7 @@ impl Ports {
         self.frontend.servers.stopping()
     }
 
-    /// Serves `router` on the public port, and `api` on the other ports.
+    /// Serves `router` over HTTP and HTTPS, and `api` on the other ports.
     pub(super) fn open(
         self,
         router: Routes,
@@ -99,7 +120,12 @@ impl Ports {
         runtime: &Runtime,
     ) -> anyhow::Result<Frontend> {
         let mut frontend = self.frontend;
-        frontend.serve("public port", self.listener, router, LostConnections::new(registry, Loss::Connections))?;
+        let lost = || LostConnections::new(registry, Loss::Connections);
+        if let Some(mut port) = self.https {
+            let tls = port.start_tls(&frontend.servers, registry, runtime);
+            frontend.serve(HTTPS_PORT, port.listener, router.clone(), tls, lost())?;
+        }
+        frontend.serve("public port", self.listener, router, None, lost())?;
         frontend.serve_admin(
             self.admin_listener,
             registry,
@@ -107,9 +133,10 @@ impl Ports {
             Some(Arc::clone(&api.cluster)),
             runtime,
         )?;
-        if let Some(listener) = self.resp_listener {
-            let listener = listen(listener).context(RESP_PORT)?;
-            let (tls, ServerLimits { max_connections, header_timeout: timeout, .. }) = (self.resp_tls, frontend.limits);
+        if let Some(mut port) = self.resp {
+            let tls = port.start_tls(&frontend.servers, registry, runtime);
+            let listener = listen(port.listener).context(RESP_PORT)?;
+            let ServerLimits { max_connections, header_timeout: timeout, .. } = frontend.limits;
             tracing::info!(address = %listener.local_addr()?, tls = tls.is_some(), "serving the Redis protocol");
             let commands = Commands {
                 ids: api.ids.clone(),
@@ -119,9 +146,8 @@ impl Ports {
                 metrics: RespMetrics::new(registry),
                 transactions: TransactionMemory::new(registry.loss(Loss::Requests)),
             };
-            let lost = LostConnections::new(registry, Loss::Connections);
             let (deadline, stopping) = (frontend.deadline, api.stopping.clone());
-            let server = RespServer { commands, tls, max_connections, lost, timeout, deadline, stopping };
+            let server = RespServer { commands, tls, max_connections, lost: lost(), timeout, deadline, stopping };
             frontend.servers.start(RESP_PORT, server.serve(listener));
         }
         Ok(frontend)
@@ -131,8 +157,8 @@ impl Ports {
 impl Frontend {
     /// Reads the limits and timeouts from `config`. No port is open yet.
     pub(super) fn new(config: &Config) -> Self {
-        let ports = if config.resp.listen.is_some() { 2 } else { 1 };
-        check_open_files(config.http.max_connections.saturating_mul(ports));
+        let ports = 1 + usize::from(config.https.listen.is_some()) + usize::from(config.resp.listen.is_some());
+        check_open_files(config.http.max_connections, ports);
         let limits = ServerLimits {
             header_timeout: config.http.header_timeout.get(),
             max_header_size: config.http.max_header_size.as_usize(),
@@ -155,9 +181,10 @@ impl Frontend {
         name: &'static str,
         listener: TcpListener,
         router: Routes,
+        tls: Option<Handshakes>,
         lost: LostConnections,
     ) -> anyhow::Result<SocketAddr> {
-        let (server, task) = Server::new(listener, router, self.limits, lost).context(name)?;
+        let (server, task) = Server::new(listener, router, tls, self.limits, lost).context(name)?;
         self.servers.start(name, task);
         let address = server.address();
         self.open.push(server);
@@ -186,6 +213,7 @@ impl Frontend {
             "admin port",
             listener,
             admin::router(admin).into(),
+            None,
             LostConnections::new(registry, Loss::AdminConnections),
         )
     }
@@ -226,16 +254,16 @@ impl Frontend {
 
 /// Raises the limit of open files, and logs a warning if it is still too low. Each connection needs a file, and so do
 /// the stores and backups.
-fn check_open_files(max_connections: usize) {
+fn check_open_files(max_connections: usize, ports: usize) {
     const OTHER_FILES: usize = 100;
     let files = raise_open_file_limit();
-    let needed = max_connections.saturating_add(OTHER_FILES);
+    let needed = max_connections.saturating_mul(ports).saturating_add(OTHER_FILES);
     if files < needed {
         tracing::warn!(
             files,
             max_connections,
-            "the limit of open files (ulimit -n) is too low: raise it to {needed}, or lower http.max_connections to \
-             {OTHER_FILES} below it"
+            "the limit of open files (ulimit -n) is too low: raise it to {needed}, or lower http.max_connections to {}",
+            files.saturating_sub(OTHER_FILES) / ports
         );
     }
 }

@@ -108,6 +108,7 @@ impl KnownServers for NodeComponents {
             worker: self.snowflakes.clone().map(|ids| OwnWorker(ids).check()),
             contact: self.allocators.as_ref().map(|group| Contact::new(group.availability(), group.is_rejected())),
             never_reached_allocators: self.allocators.as_ref().is_some_and(|group| !group.was_reached()),
+            certificates: self.registry.certificates(),
             failing: self.registry.failures.failing(),
             losses: self.registry.losses.ongoing(),
             click_delay: self.clicks.as_ref().map(ClickMetrics::delay).unwrap_or_default(),

@@ -28,12 +28,13 @@ pub(super) struct LinkSettings {
 }
 
 impl LinkSettings {
-    /// Reads the files for a node whose public port is at `listener`.
-    pub(super) fn read(config: &Config, listener: SocketAddr) -> anyhow::Result<Self> {
+    /// Reads the files for a node whose public ports are at `listener` and `https`.
+    pub(super) fn read(config: &Config, listener: SocketAddr, https: Option<SocketAddr>) -> anyhow::Result<Self> {
         let links = &config.links;
         let url = config.http.public_url_at(listener).as_str().parse().context("the public URL (http.public_url)")?;
         let targets = Arc::new(TargetPolicy {
-            own_host: OwnHost::new(&url, listener).context("the public URL (http.public_url) has no host")?,
+            own_host: OwnHost::new(&url, https.into_iter().chain([listener]))
+                .context("the public URL (http.public_url) has no host")?,
             schemes: links.schemes.iter().map(ToString::to_string).collect(),
             allow_private: links.allow_private,
             lists: DomainLists::default(),

@@ -36,7 +36,8 @@ pub(crate) use self::rehearsal::rehearse_start;
 pub(super) use self::shortener::{database_servers, redis_server};
 use super::Runtime;
 use super::api::{IdParts, configured_keys, http_settings, id_api};
-use super::coordination::{certificates, client_with, report_certificate_expiry};
+use super::certificates::WatchedCertificate;
+use super::coordination::{certificates, client_with};
 use super::frontend::{Frontend, Ports};
 use super::known_servers::NodeComponents;
 use super::limits::rate_limits;
@@ -46,6 +47,7 @@ use super::limits::rate_limits;
 pub struct ServeNode {
     /// The address of the public port.
     pub address: SocketAddr,
+    pub https_address: Option<SocketAddr>,
     pub admin_address: SocketAddr,
     /// What short URLs begin with.
     pub public_url: String,
@@ -76,8 +78,7 @@ impl IdReadiness for Reserved {
 pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) -> anyhow::Result<ServeNode> {
     let tls = certificates(&config.cluster)?;
     let registry = Registry::new()?;
-    report_certificate_expiry(tls.as_ref(), &registry);
-    let allocators = client_with(&config.cluster, tls);
+    let allocators = client_with(&config.cluster, tls.clone());
     let (allocator, availability) = (Arc::clone(&allocators), Arc::clone(&allocators));
     // If link keys come from the allocators, `check_raft_lane` applies `--repair-ids` to all namespaces. Otherwise that
     // is done here.
@@ -86,7 +87,7 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
         skip_ahead(&*allocators).await?;
     }
     let node = if config.ids.only {
-        start_ids_only(config, Ports::bind(config)?, allocator, availability, None, registry, &runtime)?
+        start_ids_only(config, Ports::bind(config)?, allocator, availability, None, registry.clone(), &runtime)?
     } else {
         // Checks during startup whether the allocators accept this node, so that it is usually ready when its ports
         // open. If startup finishes first, the task "allocator watch" repeats the check.
@@ -94,13 +95,22 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
             allocators.check_admission().await;
             std::future::pending::<Infallible>().await
         };
+        let starting =
+            Box::pin(shortener::start_shortener(config, allocator, availability, registry.clone(), args, &runtime));
         tokio::select! {
-            node = shortener::start_shortener(config, allocator, availability, registry, args, &runtime) => node?,
+            node = starting => node?,
             never = checking => match never {},
         }
     };
     if !config.cluster.allocators.is_empty() {
         node.background.start_endless("allocator watch", async move { allocators.watch().await });
+    }
+    if let Some(tls) = tls {
+        WatchedCertificate::of_cluster(&config.cluster.tls, tls, || None).watch(
+            &node.background,
+            &registry,
+            runtime.clock,
+        );
     }
     Ok(node)
 }
@@ -163,9 +173,10 @@ impl ServeNode {
         runtime: &Runtime,
     ) -> anyhow::Result<Self> {
         let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
+        let https_address = ports.https_address;
         let frontend = ports.open(router, api, &registry, runtime)?;
         background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
-        Ok(Self { address, admin_address, public_url, frontend, background })
+        Ok(Self { address, https_address, admin_address, public_url, frontend, background })
     }
 
     /// Resolves when the node can't continue, because a task or a server ended.

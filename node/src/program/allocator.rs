@@ -9,8 +9,8 @@ use stint_model::release;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Manual, log_start, node_runtime, print_banner, runtime_with_traces, signal_or_failure, stop_with_traces,
-    take_signals, wait_until_stopped,
+    Manual, https_line, node_runtime, print_banner, runtime_with_traces, signal_or_failure, stop_with_traces,
+    take_signals, wait_until_stopped, warn,
 };
 use crate::app::{AllocatorNode, Runtime, start_allocator};
 
@@ -21,7 +21,7 @@ pub(super) async fn run(loaded: &Loaded, args: &AllocatorArgs, manual: Manual) -
         Runtime { manual, ..runtime_with_traces(loaded, Role::Allocator, "allocator")? }
     } else {
         let runtime = node_runtime(loaded)?;
-        log_start(loaded, Role::Allocator);
+        warn(loaded, Role::Allocator);
         runtime
     };
     let stdin_closed = if args.stop_with_stdin { watch_stdin()? } else { CancellationToken::new() };
@@ -38,9 +38,13 @@ pub(super) async fn run(loaded: &Loaded, args: &AllocatorArgs, manual: Manual) -
 }
 
 fn banner(node: &AllocatorNode, config: &Config) -> String {
-    let api = node.api_address().map(|address| {
-        let (own, public) = (WebUrl::of_listener(address), config.http.public_url_at(address));
-        format!("  API       {own}/api/v1/ids\n  Console   {public}/ui/ids\n")
+    let api = node.own_node().map(|own| {
+        let plain = WebUrl::of_listener(own.address);
+        format!(
+            "  API       {plain}/api/v1/ids\n{}  Console   {}/ui/ids\n",
+            https_line(own.https_address),
+            own.public_url
+        )
     });
     // Port 0 isn't shown: the system chooses the real port, and the log names it.
     let resp = config.resp.listen.filter(|listen| api.is_some() && listen.get().port() != 0);

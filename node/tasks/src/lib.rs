@@ -5,9 +5,11 @@
 //! - [`hedge`]: asks a second server if the first fails or is slow.
 //! - [`shares`]: limits how much of a resource each client can use at a time.
 //! - [`cleanup`]: regularly deletes expired data, in batches.
+//! - [`watched_files`]: notices when files have changed.
 
 pub mod batch;
 pub mod cleanup;
 pub mod hedge;
 pub mod lifecycle;
 pub mod shares;
+pub mod watched_files;

@@ -149,7 +149,9 @@ impl Signals {
             if self.has_terminal {
                 return;
             }
-            tracing::warn!("SIGHUP is ignored: restart the process to apply new settings or certificates");
+            tracing::warn!(
+                "SIGHUP is ignored: restart the process to apply new settings; renewed certificates load by themselves"
+            );
         }
     }
 }

@@ -26,7 +26,6 @@ use std::sync::Arc;
 
 pub use admin::AdminMetrics;
 pub use cache::{CacheMetrics, CacheReads};
-pub use certificate::set_certificate_expiry;
 pub use clicks::ClickMetrics;
 pub use database::DatabaseMetrics;
 pub use document::document;
@@ -60,6 +59,7 @@ pub struct Registry {
     declared: Arc<Mutex<BTreeMap<&'static str, Declared>>>,
     process: Option<ProcessMetrics>,
     headroom: ids::Headrooms,
+    certificates: certificate::Certificates,
     /// The requests and tasks that keep failing, with their error messages, which metrics can't carry.
     pub failures: FailureTracker,
     pub losses: LossTracker,
@@ -100,6 +100,7 @@ impl Registry {
             declared: Arc::default(),
             process: None,
             headroom: Arc::default(),
+            certificates: Arc::default(),
             failures: FailureTracker::default(),
             losses: LossTracker::default(),
         };

@@ -28,6 +28,10 @@ pub(crate) struct Chromium {
 impl Chromium {
     /// Starts Chromium for the site at `site`, such as `http://127.0.0.1:8080`.
     pub(crate) async fn start(site: &str) -> Self {
+        Self::start_with_flags(site, &[]).await
+    }
+
+    pub(crate) async fn start_with_flags(site: &str, flags: &[&str]) -> Self {
         let (address, dir) = (free_address(), tempfile::tempdir().expect("a temporary directory"));
         let port = address.replace("127.0.0.1:", "--port=");
         let mut command = Command::new("chromedriver");
@@ -35,7 +39,7 @@ impl Chromium {
         let client = Client::new(format!("http://{address}"), None);
         eventually("chromedriver answers", || client.try_get("/status")).await;
         // With a pipe, Chromium ends if its driver is killed. Its sandbox doesn't work for root and in containers.
-        let arguments = ["--headless", "--no-sandbox", "--remote-debugging-pipe", USER_AGENT];
+        let arguments = [&["--headless", "--no-sandbox", "--remote-debugging-pipe", USER_AGENT], flags].concat();
         let capabilities = json!({
             "goog:chromeOptions": { "args": arguments },
             "goog:loggingPrefs": { "browser": "ALL", "performance": "ALL" },

@@ -108,7 +108,7 @@ async fn every_client_says_why_stint_refuses() {
     .await;
 }
 
-fn numbers(answer: &str) -> Vec<u64> {
+pub(crate) fn numbers(answer: &str) -> Vec<u64> {
     answer.split(' ').map(|id| id.parse().unwrap_or_else(|_| panic!("no IDs: {answer:.200}"))).collect()
 }
 

@@ -30,6 +30,7 @@ mod fences;
 mod follow;
 mod growing;
 mod harness;
+mod https;
 mod id_cluster;
 mod id_commands;
 mod id_kinds;

@@ -1,6 +1,7 @@
 //! People: they join by invitation, sign in with a password, work in teams, and are removed.
 
 mod escalation;
+mod guessing;
 mod keys;
 mod leavers;
 mod property;
@@ -142,6 +143,8 @@ async fn wrong_passwords_and_unknown_addresses_get_one_answer_and_count_as_guess
     assert_eq!(browser.sign_in_as("known@example.com", "the fifth guess").await.status, 429);
     assert_eq!(browser.sign_in_as("known@example.com", PASSWORD).await.status, 429);
     assert_eq!(browser.accept(&token, "", PASSWORD).await.status, 429);
+    assert_eq!(browser.submit("/login", &[("key", "a wrong key")]).await.status, 429);
+    assert_eq!(browser.submit("/login", &[("key", &node.key)]).await.status, 303);
 }
 
 #[tokio::test]

@@ -1,9 +1,12 @@
 //! Allocators with mutual TLS, and the authority that issues their certificates.
 
+use std::ops::Range;
 use std::path::PathBuf;
+use std::time::{Duration, UNIX_EPOCH};
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
 
+use super::https::Files;
 use super::{Cluster, Program};
 
 pub(crate) struct Authority {
@@ -18,9 +21,39 @@ impl Authority {
     pub(crate) fn new() -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![rcgen::KeyUsagePurpose::KeyCertSign];
         let key = KeyPair::generate().unwrap();
         let pem = params.self_signed(&key).unwrap().pem();
         Self { issuer: Issuer::new(params, key), pem }
+    }
+
+    /// An authority that this one has signed. Its own certificate is the `ca` of the files that it issues.
+    pub(crate) fn intermediate(&self) -> Self {
+        let mut params = CertificateParams::new(Vec::new()).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.distinguished_name.push(rcgen::DnType::CommonName, "intermediate");
+        let key = KeyPair::generate().unwrap();
+        let pem = params.signed_by(&key, &self.issuer).unwrap().pem();
+        Self { issuer: Issuer::new(params, key), pem }
+    }
+
+    /// A certificate for this name that is valid during these seconds, counted from now.
+    pub(crate) fn issue(&self, name: &str, valid: Range<i64>) -> Files {
+        let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let time = |seconds| date_time_ymd(1970, 1, 1) + Duration::from_secs(now.saturating_add_signed(seconds));
+        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+        // OpenSSL takes a certificate with its issuer's name for a self-signed one.
+        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        params.use_authority_key_identifier_extension = true;
+        params.not_before = time(valid.start);
+        params.not_after = time(valid.end);
+        let key = KeyPair::generate().unwrap();
+        Files {
+            cert: params.signed_by(&key, &self.issuer).unwrap().pem(),
+            key: key.serialize_pem(),
+            ca: self.pem.clone(),
+            expires_at: now.saturating_add_signed(valid.end),
+        }
     }
 
     /// Creates a certificate for this name, and writes it with its key and the trusted authority to files.

@@ -8,6 +8,7 @@ pub(crate) mod connecting;
 pub(crate) mod exports;
 pub(crate) mod fleet;
 pub(crate) mod growing;
+pub(crate) mod https;
 mod node;
 mod page;
 pub(crate) mod people;

@@ -15,6 +15,8 @@ pub(crate) struct Trio {
     pub(crate) cluster: [String; 3],
     pub(crate) http: [String; 3],
     pub(crate) resp: [String; 3],
+    /// Empty without HTTPS.
+    pub(crate) https: Vec<String>,
     /// Environment variables that replace or add to [`SETTINGS`].
     pub(crate) settings: Vec<(&'static str, &'static str)>,
 }
@@ -22,7 +24,14 @@ pub(crate) struct Trio {
 impl Trio {
     pub(crate) fn new() -> Self {
         let three = || [(); 3].map(|()| free_address());
-        Self { dir: tempfile::tempdir().unwrap(), cluster: three(), http: three(), resp: three(), settings: Vec::new() }
+        Self {
+            dir: tempfile::tempdir().unwrap(),
+            cluster: three(),
+            http: three(),
+            resp: three(),
+            https: Vec::new(),
+            settings: Vec::new(),
+        }
     }
 
     /// Starts the member at this index.
@@ -40,7 +49,9 @@ impl Trio {
         let mut arguments: Vec<&str> = line.split(' ').collect();
         arguments.extend(["--data-dir", data.to_str().unwrap()]);
         arguments.extend(flags);
-        Program::start_role(&arguments, &[&SETTINGS[..], &self.settings].concat(), &data.with_extension("log")).await
+        let mut settings = [&SETTINGS[..], &self.settings].concat();
+        settings.extend(self.https.get(index).map(|address| ("STINT_HTTPS__LISTEN", address.as_str())));
+        Program::start_role(&arguments, &settings, &data.with_extension("log")).await
     }
 
     /// Starts all three, and creates the namespace `orders`.

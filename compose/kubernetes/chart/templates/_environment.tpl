@@ -83,6 +83,8 @@
 {{/* The settings of a process that answers clients, as JSON. */}}
 {{- define "stint.nodeSettings" -}}
 {{- $tls := and .Values.redisPort.enabled .Values.redisPort.tlsSecret }}
+{{- /* After `helm upgrade --reuse-values` from an older chart, .Values.https is missing. */}}
+{{- $https := .Values.https | default dict }}
 {{- /* The timeout is longer than ingress controllers keep idle connections (ingress-nginx: 60 s). */}}
 {{- $settings := dict "STINT_HTTP__HEADER_TIMEOUT" "75s" }}
 {{- range $name, $value := dict
@@ -91,6 +93,10 @@
   "STINT_HTTP__PUBLIC_URL" .Values.publicUrl
   "STINT_HTTP__TRUSTED_PROXIES" (join "," .Values.trustedProxies)
   "STINT_AUTH__KEYS_PATH" (and .Values.keys "/etc/stint/keys/keys.jsonl")
+  "STINT_HTTP__LISTEN" (and $https.only "127.0.0.1:8080")
+  "STINT_HTTPS__LISTEN" (and $https.tlsSecret "0.0.0.0:8443")
+  "STINT_HTTPS__CERT" (and $https.tlsSecret "/etc/stint/https/tls.crt")
+  "STINT_HTTPS__KEY" (and $https.tlsSecret "/etc/stint/https/tls.key")
   "STINT_RESP__LISTEN" (and .Values.redisPort.enabled "0.0.0.0:6379")
   "STINT_RESP__CERT" (and $tls "/etc/stint/redis/tls.crt")
   "STINT_RESP__KEY" (and $tls "/etc/stint/redis/tls.key") }}

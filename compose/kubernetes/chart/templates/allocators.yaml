@@ -2,6 +2,7 @@
 {{- $name := print .Release.Name "-allocator" }}
 {{- $labels := include "stint.labels" (list . "allocator") }}
 {{- $serves := include "stint.allocatorsServe" . }}
+{{- $https := and $serves (.Values.https).tlsSecret }}
 {{- $tls := and $serves .Values.redisPort.enabled .Values.redisPort.tlsSecret }}
 {{- $metadata := include "stint.metadata" (list . "-allocator" "allocator") -}}
 # The member number of each pod. They are not in the pods' template, so that a new number restarts no other allocator.
@@ -102,6 +103,9 @@ spec:
             - {name: admin, containerPort: 9464}
             {{- if $serves }}
             - {name: http, containerPort: 8080}
+            {{- if $https }}
+            - {name: https, containerPort: 8443}
+            {{- end }}
             {{- if .Values.redisPort.enabled }}
             - {name: redis, containerPort: 6379}
             {{- end }}
@@ -113,6 +117,9 @@ spec:
             - {name: members, mountPath: /etc/stint/members}
             {{- if $serves }}
             - {name: keys, mountPath: /etc/stint/keys}
+            {{- end }}
+            {{- if $https }}
+            - {name: https, mountPath: /etc/stint/https}
             {{- end }}
             {{- if $tls }}
             - {name: redis, mountPath: /etc/stint/redis}
@@ -128,6 +135,11 @@ spec:
         - name: keys
           configMap:
             name: {{ .Release.Name }}-keys
+        {{- end }}
+        {{- if $https }}
+        - name: https
+          secret:
+            secretName: {{ quote $https }}
         {{- end }}
         {{- if $tls }}
         - name: redis

@@ -3,6 +3,7 @@
 {{- $records := not .Values.allocators.clusterId }}
 {{- $labels := include "stint.labels" (list . "node") }}
 {{- $files := include "stint.sharedFiles" . | fromJson }}
+{{- $https := (.Values.https).tlsSecret }}
 {{- $tls := and .Values.redisPort.enabled .Values.redisPort.tlsSecret }}
 
 {{- $addresses := list }}
@@ -83,12 +84,18 @@ spec:
           ports:
             - {name: http, containerPort: 8080}
             - {name: admin, containerPort: 9464}
+            {{- if $https }}
+            - {name: https, containerPort: 8443}
+            {{- end }}
             {{- if .Values.redisPort.enabled }}
             - {name: redis, containerPort: 6379}
             {{- end }}
           {{- include "stint.probes" 1 | nindent 10 }}
           volumeMounts:
             - {name: keys, mountPath: /etc/stint/keys}
+            {{- if $https }}
+            - {name: https, mountPath: /etc/stint/https}
+            {{- end }}
             {{- if $tls }}
             - {name: redis, mountPath: /etc/stint/redis}
             {{- end }}
@@ -99,6 +106,11 @@ spec:
         - name: keys
           configMap:
             name: {{ .Release.Name }}-keys
+        {{- if $https }}
+        - name: https
+          secret:
+            secretName: {{ quote $https }}
+        {{- end }}
         {{- if $tls }}
         - name: redis
           secret:

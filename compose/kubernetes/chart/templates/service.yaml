@@ -10,7 +10,12 @@ spec:
   selector:
     {{- include "stint.labels" (list . (ternary "node" "allocator" (not .Values.allocators.serveIds))) | nindent 4 }}
   ports:
+    {{- if not (.Values.https).only }}
     - {name: http, port: 80, targetPort: http}
+    {{- end }}
+    {{- if (.Values.https).tlsSecret }}
+    - {name: https, port: 443, targetPort: https}
+    {{- end }}
     {{- if .Values.redisPort.enabled }}
     - {name: redis, port: 6379, targetPort: redis}
     {{- end }}

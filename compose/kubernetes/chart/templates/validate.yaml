@@ -21,6 +21,12 @@
 {{- if and .Values.ingress.enabled (regexMatch "://[^/]+/." .Values.publicUrl) }}
   {{- fail "publicUrl has a path, which the chart's Ingress can't strip: turn ingress.enabled off, and write your own" }}
 {{- end }}
+{{- if and (.Values.https).only (not (.Values.https).tlsSecret) }}
+  {{- fail "https.only needs a certificate: set https.tlsSecret" }}
+{{- end }}
+{{- if and (.Values.https).only .Values.ingress.enabled }}
+  {{- fail "the chart's Ingress needs port 80: turn https.only or ingress.enabled off" }}
+{{- end }}
 {{- if eq (mod (len .Values.allocators.members) 2) 0 }}
   {{- fail "allocators.members: use an odd number of members, because an even one survives no more failures" }}
 {{- end }}

@@ -194,6 +194,11 @@ impl Group {
     pub(super) fn member(&self, node_id: NodeId) -> Option<Member> {
         self.raft.metrics().borrow_watched().membership_config.membership().get_node(&node_id).cloned()
     }
+
+    /// The address at which the other members call this one. `None` while it isn't a member.
+    pub fn own_address(&self) -> Option<String> {
+        self.member(self.identity().node_id).map(|member| member.address)
+    }
 }
 
 fn change_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> MemberError {

@@ -6,15 +6,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
-use der::{Decode as _, Tag, Tagged as _};
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::client::WebPkiServerVerifier;
+use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig, version};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use super::certificate::{Certificate, CertificateSlot, provider, tidy_pem};
 use super::{Connection, Dial};
 
 /// HTTP/2, as negotiated in the TLS handshake.
@@ -56,12 +57,16 @@ pub enum TlsError {
     },
 }
 
-/// The client and server sides of mutual TLS.
+/// The client and server sides of mutual TLS. Clones share the certificate.
 #[derive(Clone)]
 pub struct Tls {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
     expires_at: i64,
+    slot: Arc<CertificateSlot>,
+    authorities: Arc<[CertificateDer<'static>]>,
+    client_verifier: Arc<dyn ClientCertVerifier>,
+    server_verifier: Arc<WebPkiServerVerifier>,
 }
 
 /// Opens a connection with another dialer, then does the TLS handshake.
@@ -85,39 +90,78 @@ impl Tls {
     pub fn load(files: &TlsFiles) -> Result<Self, TlsError> {
         let chain = certificates("a certificate", &files.certificate)?;
         let key = read("a private key", &files.key, |bytes| PrivateKeyDer::from_pem_reader(BufReader::new(bytes)))?;
-        let mut roots = RootCertStore::empty();
-        let unusable = |source| TlsError::Unusable { path: files.certificate.clone(), source };
-        let expires_at = earliest_expiry(&chain).map_err(|error| unusable(error.into()))?;
-        for authority in certificates("an authority's certificate", &files.authorities)? {
-            roots.add(authority).map_err(|error| unusable(error.into()))?;
-        }
-        let roots = Arc::new(roots);
-        #[expect(deprecated, reason = "rustls prefers aws-lc for post-quantum algorithms, but it's slow to compile")]
-        let provider = Arc::new(ring::default_provider());
-        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
-            .build()
-            .map_err(|error| unusable(error.into()))?;
-        let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(&[&version::TLS13])
-            .map_err(|error| unusable(error.into()))?
-            .with_client_cert_verifier(verifier)
-            .with_single_cert(chain.clone(), key.clone_key())
-            .map_err(|error| unusable(error.into()))?;
-        server.alpn_protocols = vec![ALPN.to_vec()];
-        let mut client = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&version::TLS13])
-            .map_err(|error| unusable(error.into()))?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, key)
-            .map_err(|error| unusable(error.into()))?;
-        client.alpn_protocols = vec![ALPN.to_vec()];
-        Ok(Self { expires_at, acceptor: Arc::new(server).into(), connector: Arc::new(client).into() })
+        let authorities = certificates("an authority's certificate", &files.authorities)?;
+        Certificate::new(chain, key)
+            .and_then(|certificate| Self::new(certificate, authorities))
+            .map_err(|source| TlsError::Unusable { path: files.certificate.clone(), source })
     }
 
-    /// The earliest expiry time in this node's certificate chain, as a Unix timestamp. After it, peers refuse the
-    /// certificate.
+    fn new(
+        certificate: Certificate,
+        authorities: Vec<CertificateDer<'static>>,
+    ) -> Result<Self, Box<dyn std::error::Error + Send + Sync>> {
+        let mut roots = RootCertStore::empty();
+        for authority in &authorities {
+            roots.add(authority.clone())?;
+        }
+        let roots = Arc::new(roots);
+        let provider = Arc::new(provider());
+        let client_verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
+        let server_verifier = WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build()?;
+        let expires_at = certificate.validity().end;
+        let slot = Arc::new(CertificateSlot::new(certificate));
+        let mut server = ServerConfig::builder_with_provider(provider.clone())
+            .with_protocol_versions(&[&version::TLS13])?
+            .with_client_cert_verifier(client_verifier.clone())
+            .with_cert_resolver(slot.clone());
+        server.alpn_protocols = vec![ALPN.to_vec()];
+        let mut client = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&[&version::TLS13])?
+            .with_webpki_verifier(server_verifier.clone())
+            .with_client_cert_resolver(slot.clone());
+        client.alpn_protocols = vec![ALPN.to_vec()];
+        Ok(Self {
+            acceptor: Arc::new(server).into(),
+            connector: Arc::new(client).into(),
+            expires_at,
+            slot,
+            authorities: authorities.into(),
+            client_verifier,
+            server_verifier,
+        })
+    }
+
+    /// The earliest expiry time in the chain that [`Self::load`] has read, as a Unix timestamp. After
+    /// [`Self::replace`], ask [`Self::certificate`] instead.
     pub const fn expires_at(&self) -> i64 {
         self.expires_at
+    }
+
+    /// The certificate that new connections present.
+    pub fn certificate(&self) -> Certificate {
+        self.slot.get()
+    }
+
+    /// The trusted authorities. They never change.
+    pub fn authorities(&self) -> &[CertificateDer<'static>] {
+        &self.authorities
+    }
+
+    /// Presents another certificate on new connections. A member passes the address at which the others call it.
+    ///
+    /// # Errors
+    /// If peers with the same authorities would refuse the certificate. Connections live long, so without this check,
+    /// a wrong one would only show at the next failover.
+    pub fn replace(&self, certificate: Certificate, own_address: Option<&str>) -> io::Result<()> {
+        let (own, intermediates) = certificate.chain().split_first().expect("a chain is never empty");
+        let now = UnixTime::now();
+        self.client_verifier.verify_client_cert(own, intermediates, now).map_err(io::Error::other)?;
+        if let Some(address) = own_address {
+            let name = server_name(address)?;
+            self.server_verifier.verify_server_cert(own, intermediates, &name, &[], now).map_err(io::Error::other)?;
+        }
+        self.slot.set(certificate);
+        Ok(())
     }
 
     /// Does the TLS handshake on an accepted connection.
@@ -134,10 +178,7 @@ impl Tls {
 #[async_trait]
 impl Dial for TlsDialer {
     async fn dial(&self, address: &str) -> io::Result<Connection> {
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        let name = ServerName::try_from(host.to_owned())
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+        let name = server_name(address)?;
         let connection = self.inner.dial(address).await?;
         Ok(Box::new(self.tls.connector.connect(name, connection).await?))
     }
@@ -147,23 +188,10 @@ impl Dial for TlsDialer {
     }
 }
 
-fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<i64, der::Error> {
-    chain.iter().try_fold(i64::MAX, |first, certificate| Ok(first.min(expiry(certificate)?)))
-}
-
-/// Reads `tbsCertificate.validity.notAfter` (RFC 5280). A parser for the other fields would refuse some certificates
-/// that rustls accepts.
-fn expiry(certificate: &[u8]) -> Result<i64, der::Error> {
-    let missing = || der::Error::from(der::ErrorKind::DateTime);
-    let fields: Vec<AnyRef<'_>> = Vec::<AnyRef<'_>>::from_der(certificate)?.first().ok_or_else(missing)?.decode_as()?;
-    // `validity` is the third sequence, after the signature's algorithm and the issuer.
-    let validity = fields.into_iter().filter(|field| field.tag() == Tag::Sequence).nth(2).ok_or_else(missing)?;
-    let end = validity.decode_as::<Vec<AnyRef<'_>>>()?.pop().ok_or_else(missing)?;
-    let end = match end.tag() {
-        Tag::UtcTime => end.decode_as::<UtcTime>()?.to_unix_duration(),
-        _ => end.decode_as::<GeneralizedTime>()?.to_unix_duration(),
-    };
-    Ok(end.as_secs().cast_signed())
+fn server_name(address: &str) -> io::Result<ServerName<'static>> {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    ServerName::try_from(host.to_owned()).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))
 }
 
 fn certificates(what: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -181,5 +209,5 @@ where
 {
     let failed = |source| TlsError::File { what, path: path.to_owned(), source };
     let bytes = std::fs::read(path).map_err(failed)?;
-    parse(&bytes).map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))
+    parse(tidy_pem(&bytes).as_bytes()).map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))
 }

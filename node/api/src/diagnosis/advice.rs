@@ -31,11 +31,16 @@ pub struct Advice {
 }
 
 impl Advice {
-    fn new(kind: &'static str, section: &'static str, fact: impl Into<String>, action: impl Into<String>) -> Self {
+    pub(super) fn new(
+        kind: &'static str,
+        section: &'static str,
+        fact: impl Into<String>,
+        action: impl Into<String>,
+    ) -> Self {
         Self { kind, fact: fact.into(), detail: String::new(), action: action.into(), section }
     }
 
-    fn because(self, detail: &str) -> Self {
+    pub(super) fn because(self, detail: &str) -> Self {
         Self { detail: detail.to_owned(), ..self }
     }
 
@@ -291,6 +296,7 @@ impl Advice {
                 format!("{} of {} worker IDs in the pool {} are blocked", pool.blocked, pool.workers.size(), pool.name),
                 "Look for services that restart again and again.",
             ),
+            Finding::Certificate(port, problem) => super::certificates::advice(*port, problem),
             Finding::Warning(warning) => Self::new("warning", DOCTOR, &warning.problem, sentence(&warning.remedy)),
         }
     }

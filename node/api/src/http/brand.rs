@@ -12,8 +12,9 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 const SVG: &str = "image/svg+xml";
 
 /// The files in `node/api/static`: their names, media types and contents.
-const FILES: [(&str, &str, &str); 7] = [
+const FILES: [(&str, &str, &str); 8] = [
     ("icon.svg", SVG, include_str!("../../static/icon.svg")),
+    ("sign-in.js", SCRIPT, include_str!("../../static/sign-in.js")),
     ("link-form.js", SCRIPT, include_str!("../../static/link-form.js")),
     ("neutral.css", CSS, include_str!("../../static/neutral.css")),
     ("neutral.svg", SVG, include_str!("../../static/neutral.svg")),

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use ipnet::IpNet;
+use stint_model::domain::hosts::is_private;
 use stint_model::domain::rate::{Client, Policy, Rate};
 use stint_service::limits::{Allowance, Excess, RateLimits, whole_seconds};
 use stint_telemetry::metrics::LimitMetrics;
@@ -52,6 +53,19 @@ impl LimitedClients {
     pub(super) fn client(&self, request: &Request) -> Option<Client> {
         let ConnectInfo(peer) = request.extensions().get::<ConnectInfo<SocketAddr>>()?;
         Some(Client::at(self.address(peer.ip(), request.headers())))
+    }
+
+    /// The client, unless the request seems to come through a proxy behind which Stint can't tell clients apart. A limit
+    /// that is on by default must not let one of those clients lock the others out.
+    pub fn single_client(&self, peer: IpAddr, headers: &HeaderMap) -> Option<Client> {
+        const OF_PROXIES: [&str; 5] = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"];
+        let is_shared = if self.is_proxy(peer) {
+            !headers.contains_key(FORWARDED_FOR)
+        } else {
+            // Anybody on the internet could send these headers.
+            is_private(&peer.to_string()) && OF_PROXIES.iter().any(|name| headers.contains_key(*name))
+        };
+        (!is_shared).then(|| Client::at(self.address(peer, headers)))
     }
 
     /// Whether this peer of a connection is a trusted proxy.

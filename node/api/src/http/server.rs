@@ -6,6 +6,7 @@
 //! resets it.
 
 mod connection;
+mod https;
 mod own_wakes;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use tokio::task::JoinSet;
 
 use self::connection::Connections;
 use super::shortcut::Routes;
+use crate::tls::Handshakes;
 
 /// The pause after a connection could not be accepted. The usual cause is too many open files.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -113,13 +115,14 @@ pub fn listen(listener: TcpListener) -> io::Result<tokio::net::TcpListener> {
 }
 
 impl Server {
-    /// A server for `routes` on `listener`, and the task that must be spawned for it.
+    /// A server for `routes` on `listener`, and the task that must be spawned for it. With `tls`, it speaks HTTPS.
     ///
     /// # Errors
     /// If the runtime can't use the listener.
     pub fn new(
         listener: TcpListener,
         routes: Routes,
+        tls: Option<Handshakes>,
         limits: ServerLimits,
         lost: LostConnections,
     ) -> io::Result<(Self, impl Future<Output = ()> + Send + 'static)> {
@@ -127,7 +130,7 @@ impl Server {
         let listener = listen(listener)?;
         // `Server` must not hold `Connections`, so that the router and its state are dropped when the task ends.
         let (asks_to_close, cut_off) = (Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
-        let connections = Arc::new(Connections::new(routes, limits, lost, Arc::clone(&asks_to_close)));
+        let connections = Arc::new(Connections::new(routes, tls, limits, lost, Arc::clone(&asks_to_close)));
         let (stop, stopping) = watch::channel(None);
         let task = serve(listener, connections, stopping, Arc::clone(&cut_off));
         Ok((Self { address, asks_to_close, cut_off, stop }, task))

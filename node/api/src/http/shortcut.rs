@@ -28,7 +28,7 @@ use super::state::{Api, IdApi};
 use super::{account, hosts};
 
 /// Everything that a port answers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Routes {
     pub(super) router: Router,
     /// Set if the port issues IDs.

@@ -165,6 +165,8 @@ pub struct HttpSettings {
     pub advertises_ids: bool,
     /// The port for the Redis protocol, if the node has one.
     pub resp: Option<RespPort>,
+    /// The port for HTTPS, if the node has one.
+    pub https_port: Option<u16>,
     /// The name and look of the pages.
     pub brand: Arc<Brand>,
     /// The languages of the pages for visitors.

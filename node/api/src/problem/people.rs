@@ -12,6 +12,12 @@ impl From<PeopleError> for Problem {
             PeopleError::Busy(busy) => return busy.into(),
             PeopleError::Store(error) => return error.into(),
             PeopleError::WrongPassword => return Self::new(ProblemKind::Unauthorized, error.to_string()).guessed(),
+            PeopleError::TooManyTries { retry_after } => {
+                return Self {
+                    retry_after: Some(retry_after),
+                    ..Self::new(ProblemKind::RateLimited, error.to_string())
+                };
+            }
             PeopleError::NoInvitation | PeopleError::NoPerson | PeopleError::NoTeam => ProblemKind::NotFound,
             PeopleError::NotInTeam
             | PeopleError::NoRole

@@ -14,10 +14,10 @@ pub(super) enum ClientError {
     BadKey,
     #[error("{0:?} is not a URL such as http://127.0.0.1:8080")]
     BadUrl(String),
-    #[error("this machine has no trusted certificates for HTTPS: install the package ca-certificates")]
+    #[error("this machine has no trusted certificates for HTTPS: install ca-certificates, or check SSL_CERT_FILE")]
     NoTrustedCertificates(#[source] io::Error),
     /// The connection failed. Nothing was sent.
-    #[error("{server} can't be reached: {reason}{}", if *.refused { "; is `stint` running there?" } else { "" })]
+    #[error("{server} can't be reached: {reason}{}", hint(.reason, *.refused))]
     Unreachable { server: String, reason: String, refused: bool },
     /// The connection ended before the response was complete. The request may have been carried out.
     #[error("{server} closed the connection before it answered: {reason}")]
@@ -53,6 +53,21 @@ impl ClientError {
 fn one_line(Rejection { detail, title, status, request_id, .. }: &Rejection) -> String {
     let request = request_id.as_ref().map(|id| format!(", request {}", printable(id))).unwrap_or_default();
     format!("{} ({}, status {status}{request})", printable(detail), printable(title))
+}
+
+/// What to try after a connection has failed for this reason.
+fn hint(reason: &str, refused: bool) -> &'static str {
+    if refused {
+        "; is `stint` running there?"
+    } else if reason.contains("UnknownIssuer") || reason.contains("BadSignature") {
+        "; for a private certificate authority, set SSL_CERT_FILE to its PEM file"
+    } else if reason.contains("CaUsedAsEndEntity") {
+        "; the server presents an authority's own certificate, but needs one that an authority has signed"
+    } else if reason.contains("InvalidContentType") {
+        "; this port doesn't seem to speak HTTPS"
+    } else {
+        ""
+    }
 }
 
 #[cfg(test)]

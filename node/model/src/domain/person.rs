@@ -53,7 +53,7 @@ pub enum Rank {
 pub struct UnknownRole;
 
 /// An email address in lower case. Stint sends no mail: it only names a person.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Address(Box<str>);
 
 /// A text that isn't an email address.

@@ -16,7 +16,7 @@ async fn ask(is_trusted: bool, head: &str, body: &str) -> Result<Value, Provider
     let ca = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&ca, if is_trusted { own.cert.pem() } else { other.cert.pem() }).unwrap();
     let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
-    let tls = stint_config::tls::server(vec![own.cert.der().clone()], key);
+    let tls = stint_config::tls::server().with_single_cert(vec![own.cert.der().clone()], key);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}", listener.local_addr().unwrap());
     let serve = async {

@@ -6,6 +6,7 @@ use indexmap::IndexMap;
 use stint_api::diagnosis::{Verdict, headroom, short_name};
 use stint_api::http::html::format::{number, rounded, span};
 use stint_idgen::allocator::HolderStatus;
+use stint_model::domain::certificate::{CertificateProblem, ServedCertificate, TlsPort};
 use stint_model::domain::database::Replica;
 use stint_service::cluster::{Contact, Member, MemberState, Overview, ReservedIds};
 
@@ -103,6 +104,7 @@ pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
         panel("Postgres", "keeps the links", "State", "Behind", databases(overview)),
         panel("Redis", "makes it fast; Stint works without it", "State", "", redis(overview)),
         panel("Nodes", "with live blocks, also crashed ones", "IDs", "Asked for more", nodes(overview, now_ms)),
+        panel("Certificates", "that this node presents", "State", "Expires in", certificates(overview)),
     ];
     panels.into_iter().filter(|panel| !panel.rows.is_empty() || panel.note.is_some()).collect()
 }
@@ -184,6 +186,26 @@ fn redis(overview: &Overview) -> Vec<Row> {
     let (good, bad) = ((Level::Good, "Ready"), (Level::Bad, "No answer"));
     let state = overview.redis.as_ref().map(|answer| if answer.is_ok() { good } else { bad });
     state.into_iter().map(|(level, state)| Row::new("Redis", level, state, "")).collect()
+}
+
+fn certificates(overview: &Overview) -> Vec<Row> {
+    let row = |certificate: &ServedCertificate| {
+        let name = match certificate.port {
+            TlsPort::Https => "HTTPS",
+            TlsPort::Resp => "Redis port",
+            TlsPort::Cluster => "Cluster",
+        };
+        let (level, state) = match certificate.problems().first() {
+            Some(CertificateProblem::Expired(_)) => return Row::new(name, Level::Bad, "Expired", "–"),
+            Some(CertificateProblem::NotValidUntil(_)) => (Level::Bad, "Not valid yet"),
+            Some(CertificateProblem::ExpiresIn(_)) => (Level::Warn, "Ends soon"),
+            Some(CertificateProblem::Refused(_)) => (Level::Warn, "New files refused"),
+            Some(CertificateProblem::AuthoritiesDiffer) => (Level::Warn, "Authorities changed"),
+            None => (Level::Good, "Valid"),
+        };
+        Row::new(name, level, state, span(certificate.time_left()))
+    };
+    overview.certificates.iter().map(row).collect()
 }
 
 /// Older allocators list a process once for each of its namespaces. Here it is listed once.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
+use stint_model::domain::certificate::{CertificateProblem, TlsPort};
 use stint_model::domain::database::{Cause, ConnectionBudget, Database, WriteBlocker};
 use stint_model::domain::warning::Warning;
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
@@ -118,6 +119,8 @@ pub enum Finding {
     FewConnections(ConnectionBudget),
     /// Redis can't be used, and why.
     RedisDown(String),
+    /// A problem with a certificate of this process.
+    Certificate(TlsPort, CertificateProblem),
     /// A problem with a setting, a file or a server, and its cure.
     Warning(Warning),
     /// Most Snowflake worker IDs of a pool are leased, or can't be reused yet.
@@ -148,6 +151,7 @@ impl Finding {
                 | Self::Paused { .. }
                 | Self::TimeAhead(_)
                 | Self::RequestsFail(_)
+                | Self::Certificate(_, CertificateProblem::Expired(_) | CertificateProblem::NotValidUntil(_))
                 | Self::WorkDropped(Loss::Connections | Loss::Accepts | Loss::Clicks, _)
         )
     }
@@ -200,11 +204,15 @@ impl Overview {
         let losses = self.losses.iter().map(|(loss, count)| Finding::WorkDropped(*loss, *count));
         let (urgent_losses, other_losses): (Vec<_>, Vec<_>) = losses.partition(Finding::is_urgent);
         findings.extend(urgent_losses);
+        let (invalid_certificates, other_certificates): (Vec<_>, Vec<_>) =
+            self.certificate_problems().partition(Finding::is_urgent);
+        findings.extend(invalid_certificates);
         let used_up: BTreeSet<_> = self.all_namespaces().filter(|it| it.left() == 0).map(|it| &it.name).collect();
         findings.extend(self.few_ids(&used_up));
         findings.extend(self.failed_allocators());
         findings.extend(one_way);
         findings.extend(self.clocks_and_disks());
+        findings.extend(other_certificates);
         findings.extend(self.database.iter().flat_map(weak_spots));
         findings.extend(self.redis.clone().and_then(Result::err).map(Finding::RedisDown));
         findings.extend(self.pools.iter().filter(|pool| pool.is_nearly_blocked()).cloned().map(Finding::FewWorkerIds));
@@ -227,6 +235,12 @@ impl Overview {
     /// `max_namespaces` 0 are left out: they create no namespaces, so their pause has no effect.
     pub(super) fn paused_patterns(&self) -> impl Iterator<Item = &NamespaceName> {
         self.condition.patterns.iter().filter(|it| it.paused && it.max_namespaces > 0).map(|it| &it.prefix)
+    }
+
+    fn certificate_problems(&self) -> impl Iterator<Item = Finding> {
+        self.certificates.iter().flat_map(|certificate| {
+            certificate.problems().into_iter().map(|problem| Finding::Certificate(certificate.port, problem))
+        })
     }
 
     fn all_namespaces(&self) -> impl Iterator<Item = &NamespaceStatus> {

@@ -14,6 +14,7 @@ use stint_model::domain::identity::{Credential, Identity, SESSION_LIFETIME};
 use stint_model::domain::label::Title;
 use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
+use stint_model::domain::rate::Client;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::random_128;
 use stint_model::ports::link_store::StoreError;
@@ -184,6 +185,7 @@ impl ManagePeople {
     pub async fn accept(
         &self,
         party: Party,
+        client: Option<Client>,
         secret: &str,
         name: &str,
         password: &str,
@@ -194,9 +196,10 @@ impl ManagePeople {
             Step::Join(_, person) | Step::Reset(person) => person.name.clone(),
         };
         let hash = match &step {
-            Step::Join(_, person) => {
-                self.check_password(party, Some(person), password).await.map(|()| String::new())?
-            }
+            Step::Join(_, person) => self
+                .check_password(party, client, &person.address, Some(person), password)
+                .await
+                .map(|()| String::new())?,
             Step::Register(_) | Step::Reset(_) => self.hash_password(party, password).await?,
         };
         // Check again: hashing may have queued for seconds, and rights can have changed in that time.

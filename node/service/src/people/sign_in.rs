@@ -6,6 +6,7 @@ use std::time::Duration;
 use stint_model::domain::identity::{Credential, Identity, SESSION_LIFETIME};
 use stint_model::domain::label::Title;
 use stint_model::domain::person::{Address, Person};
+use stint_model::domain::rate::Client;
 use stint_tasks::shares::Party;
 
 use super::{MIN_PASSWORD_LENGTH, ManagePeople, PeopleError, SignedIn};
@@ -29,11 +30,17 @@ impl ManagePeople {
         has_passwords
     }
 
-    /// Checks an address and a password.
+    /// Checks an address and a password. Wrong passwords are limited for `client`, if there is one.
     ///
     /// # Errors
     /// [`PeopleError::WrongPassword`], which takes the same time whether the address is known or not.
-    pub async fn sign_in(&self, party: Party, address: &str, password: &str) -> Result<SignedIn, PeopleError> {
+    pub async fn sign_in(
+        &self,
+        party: Party,
+        client: Option<Client>,
+        address: &str,
+        password: &str,
+    ) -> Result<SignedIn, PeopleError> {
         if self.is_sso_only() {
             return Err(PeopleError::SsoOnly);
         }
@@ -42,7 +49,7 @@ impl ManagePeople {
             let _permit = self.strangers_lookups.acquire().await;
             self.store.find_by_address(&address).await?
         };
-        self.check_password(party, person.as_ref(), password).await?;
+        self.check_password(party, client, &address, person.as_ref(), password).await?;
         let credential = person.and_then(|person| Some(Credential::of(&person, person.first_team()?)));
         Ok(SignedIn { credential: credential.ok_or(PeopleError::WrongPassword)?, lifetime: SESSION_LIFETIME })
     }
@@ -60,9 +67,15 @@ impl ManagePeople {
 
     /// Changes the sender's password, which ends all their sessions and password reset links. Returns the credential
     /// for a new session.
-    pub async fn change_password(&self, by: &Identity, old: &str, new: &str) -> Result<Credential, PeopleError> {
+    pub async fn change_password(
+        &self,
+        by: &Identity,
+        client: Option<Client>,
+        old: &str,
+        new: &str,
+    ) -> Result<Credential, PeopleError> {
         let (person, party) = (self.own_account(by).await?, Party::Owner(by.caller.owner));
-        self.check_password(party, Some(&person), old).await?;
+        self.check_password(party, client, &person.address, Some(&person), old).await?;
         let (hash, stamp) = (self.hash_password(party, new).await?, self.new_stamp());
         let changing = async {
             self.store.set_password(&person, &hash, stamp).await?.then_some(()).ok_or(PeopleError::WrongPassword)
@@ -75,14 +88,19 @@ impl ManagePeople {
     pub(super) async fn check_password(
         &self,
         party: Party,
+        client: Option<Client>,
+        address: &Address,
         person: Option<&Person>,
         password: &str,
     ) -> Result<(), PeopleError> {
         let password: Password = password.parse().map_err(|_| PeopleError::WrongPassword)?;
         let hash = person.and_then(|person| person.password_hash.as_deref());
-        let _place = self.attempts.try_take(party, 1)?;
-        let is_right = self.passwords.check(party, password, hash.unwrap_or(NO_PASSWORD)).await?;
-        if is_right && hash.is_some() { Ok(()) } else { Err(PeopleError::WrongPassword) }
+        let check = async {
+            let _place = self.attempts.try_take(party, 1)?;
+            let is_right = self.passwords.check(party, password, hash.unwrap_or(NO_PASSWORD)).await?;
+            if is_right && hash.is_some() { Ok(()) } else { Err(PeopleError::WrongPassword) }
+        };
+        self.tries.limit(client, address, check).await
     }
 
     pub(super) async fn hash_password(&self, party: Party, password: &str) -> Result<String, PeopleError> {

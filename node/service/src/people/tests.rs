@@ -114,7 +114,7 @@ async fn each_sign_in_replaces_the_roles_also_in_earlier_sessions() {
 async fn the_same_address_never_links_two_people() {
     let site = Site::new().await;
     let first = site.admit("1", &[("admin", Role::Viewer)]).await;
-    let with_password = site.people.accept(STRANGER, &site.invite().await, "Other", PASSWORD).await.unwrap();
+    let with_password = site.people.accept(STRANGER, None, &site.invite().await, "Other", PASSWORD).await.unwrap();
     let other_issuer =
         Vouched { issuer: "https://other.example.com".to_owned(), ..vouched("1", &[("b", Role::Viewer)]) };
     let others =
@@ -165,7 +165,10 @@ async fn an_invitation_works_for_seven_days() {
     site.clock.advance(Duration::from_mins(7 * 24 * 60 - 1));
     assert!(site.people.offer(&secret).await.is_ok());
     site.clock.advance(Duration::from_mins(1));
-    assert!(matches!(site.people.accept(STRANGER, &secret, "Late", PASSWORD).await, Err(PeopleError::NoInvitation)));
+    assert!(matches!(
+        site.people.accept(STRANGER, None, &secret, "Late", PASSWORD).await,
+        Err(PeopleError::NoInvitation)
+    ));
 }
 
 #[tokio::test]
@@ -184,6 +187,6 @@ async fn an_unknown_address_costs_a_hash_like_a_known_one() {
     assert!(Passwords::is_own_hash(NO_PASSWORD));
     let site = Site::new().await;
     let _places = site.people.attempts.try_take(STRANGER, usize::MAX).unwrap();
-    let refused = site.people.sign_in(STRANGER, "nobody@example.com", PASSWORD).await;
+    let refused = site.people.sign_in(STRANGER, None, "nobody@example.com", PASSWORD).await;
     assert!(matches!(refused, Err(PeopleError::Busy(_))), "it needs a permit to compute the hash: {refused:?}");
 }

@@ -23,7 +23,7 @@ use stint_tasks::lifecycle::Tasks;
 use tokio::time::timeout;
 
 use super::shortener::{configured_code_key, database_servers, redis_server, timeline_register};
-use crate::app::{allocators_client, check_start};
+use crate::app::{StartReport, allocators_client, check_start};
 
 /// The timeout for reading the newest Postgres timeline from the allocators or Redis. If no node has stored a timeline
 /// yet, the read never returns.
@@ -50,7 +50,8 @@ struct Rehearsal<'a> {
 impl Rehearsal<'_> {
     async fn run(&mut self) -> anyhow::Result<()> {
         let config = self.config;
-        let warnings = check_start(config, Role::Serve)?;
+        let StartReport { warnings, certificates } = check_start(config, Role::Serve)?;
+        self.found.certificates = certificates;
         let allocators = allocators_client(&config.cluster)?;
         if !config.cluster.allocators.is_empty() {
             self.found.contact = Some(Contact::new(allocators.ask_for_leader().await, allocators.is_rejected()));

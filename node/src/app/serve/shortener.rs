@@ -73,7 +73,7 @@ pub(super) async fn start_shortener(
     runtime: &Runtime,
 ) -> anyhow::Result<ServeNode> {
     let ports = Ports::bind(config)?;
-    let settings = LinkSettings::read(config, ports.address)?;
+    let settings = LinkSettings::read(config, ports.address, ports.https_address)?;
     let code_key = configured_code_key(config)?;
     // The code key's fingerprint identifies the deployment. It isn't secret. It stays the same when the database is
     // replaced, so nodes keep the highest Postgres timeline of the old and the new database in the same place.

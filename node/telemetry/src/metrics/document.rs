@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use stint_idgen::Lane;
 use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::certificate::{ServedCertificate, TlsPort};
+use stint_model::domain::timestamp::UnixMs;
 
 use super::{
     AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics, IdMetrics, KeyMetrics,
     LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SignInMetrics, SnowflakeMetrics,
-    condition_metrics, member_metrics, pool_metrics, set_certificate_expiry,
+    condition_metrics, member_metrics, pool_metrics,
 };
 
 const HEAD: &str = "# Metrics
@@ -75,7 +77,16 @@ fn register_all(registry: &Registry) {
     raft.lag.set(1, 0.0);
     raft.silence.set(1, 0.0);
     raft.namespace_used.set(links, 0.0);
-    set_certificate_expiry(registry, 0);
+    registry.set_certificate(ServedCertificate {
+        port: TlsPort::Cluster,
+        valid_from: UnixMs::MAX,
+        expires_at: UnixMs::MAX,
+        lifetime: Duration::ZERO,
+        checked_at: UnixMs::MAX,
+        refusal: None,
+        authorities_differ: false,
+    });
+    let _ = registry.failed_handshakes(TlsPort::Https);
     let database = DatabaseMetrics::new(registry);
     database.set_replica("1", "db:5432", None, false);
     database.set_connections("primary", 0, 0);

@@ -178,9 +178,38 @@ groups:
             After that, all clients refuse to connect. The certificate should have been renewed already.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintcertificateends'
 
-      # Only with `cluster.tls`. A node reads its certificate at startup, so a new certificate counts after a restart.
+      # Tools renew a certificate when a third of its lifetime is left, so short-lived ones have lower thresholds.
+      - alert: StintPortCertificateEnds
+        expr: >-
+          last_over_time(stint_tls_certificate_expiry_timestamp_seconds{port!="cluster"}[45s]) - time()
+          < clamp_max(last_over_time(stint_tls_certificate_lifetime_seconds[45s]) / 4, 14 * 86400)
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate in {{ $labels.port }}.cert of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            After that, clients refuse new connections to this port. The certificate should have been renewed already.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintportcertificateends'
+
+      - alert: StintPortCertificateEnds
+        expr: >-
+          last_over_time(stint_tls_certificate_expiry_timestamp_seconds{port!="cluster"}[45s]) - time()
+          < clamp_max(last_over_time(stint_tls_certificate_lifetime_seconds[45s]) / 8, 2 * 86400)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The certificate in {{ $labels.port }}.cert of {{ $labels.instance }} expires in {{ $value | humanizeDuration }} (negative: it has expired)"
+          description: >-
+            After that, clients refuse new connections to this port. The certificate should have been renewed already.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintportcertificateends'
+
+      # Only with `cluster.tls`. Nodes before 0.1.2 report no lifetime, and keep the fixed thresholds.
       - alert: StintClusterCertificateEnds
-        expr: last_over_time(stint_cluster_certificate_expiry_timestamp_seconds[45s]) - time() < 14 * 86400
+        expr: >-
+          last_over_time(stint_cluster_certificate_expiry_timestamp_seconds[45s]) - time() < 14 * 86400
+          unless ignoring (port)
+          last_over_time(stint_tls_certificate_expiry_timestamp_seconds{port="cluster"}[45s]) - time()
+          >= last_over_time(stint_tls_certificate_lifetime_seconds[45s]) / 4
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -191,7 +220,11 @@ groups:
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintclustercertificateends'
 
       - alert: StintClusterCertificateEnds
-        expr: last_over_time(stint_cluster_certificate_expiry_timestamp_seconds[45s]) - time() < 2 * 86400
+        expr: >-
+          last_over_time(stint_cluster_certificate_expiry_timestamp_seconds[45s]) - time() < 2 * 86400
+          unless ignoring (port)
+          last_over_time(stint_tls_certificate_expiry_timestamp_seconds{port="cluster"}[45s]) - time()
+          >= last_over_time(stint_tls_certificate_lifetime_seconds[45s]) / 8
         for: 5m
         labels: {severity: page}
         annotations:

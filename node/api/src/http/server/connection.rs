@@ -19,25 +19,32 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_io_timeout::TimeoutStream;
+use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
 use super::own_wakes::OwnWakes;
-use super::{LostConnections, ServerLimits};
+use super::{LostConnections, ServerLimits, https};
 use crate::http::shortcut::Routes;
+use crate::tls::Handshakes;
 
 /// The grace period at shutdown in which an idle connection may still begin a request, because a client may just have
 /// sent one. hyper would close the connection immediately, and the clients of a proxy that doesn't retry would see an
 /// error. Responses in this period ask the client to close the connection.
 const LAST_REQUEST_WITHIN: Duration = Duration::from_millis(500);
 
+/// One type for connections with and without TLS, so that hyper is compiled once.
+type Stream = tokio_util::either::Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
 /// What all connections of a server share.
 #[derive(Debug)]
 pub(super) struct Connections {
     routes: Routes,
+    tls: Option<Handshakes>,
     http: http1::Builder,
     permits: Arc<Semaphore>,
     pub(super) lost: LostConnections,
-    write_timeout: Duration,
+    /// For the TLS handshake, and for each write.
+    timeout: Duration,
     /// If true, each response asks the client to close its connection.
     asks_to_close: Arc<AtomicBool>,
     /// Cancelled when connections must end after their current response.
@@ -47,6 +54,7 @@ pub(super) struct Connections {
 impl Connections {
     pub(super) fn new(
         routes: Routes,
+        tls: Option<Handshakes>,
         limits: ServerLimits,
         lost: LostConnections,
         asks_to_close: Arc<AtomicBool>,
@@ -61,10 +69,11 @@ impl Connections {
             .keep_alive(true);
         Self {
             routes,
+            tls,
             http,
             permits: Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS))),
             lost,
-            write_timeout: limits.header_timeout,
+            timeout: limits.header_timeout,
             asks_to_close,
             closing: CancellationToken::new(),
         }
@@ -90,9 +99,10 @@ impl Connections {
         if stream.set_nodelay(true).is_err() {
             return;
         }
+        let Some(stream) = self.shake_hands(stream).await else { return };
         // Only writes need a timeout here: reading headers has hyper's timeout, and reading a body has the request's.
         let mut stream = TimeoutStream::new(stream);
-        stream.set_write_timeout(Some(self.write_timeout));
+        stream.set_write_timeout(Some(self.timeout));
         let own_wakes = OwnWakes::default();
         let service = service_fn(|mut request: Request<Incoming>| {
             let response = if let Some(response) = self.routes.redirect(&mut request, peer) {
@@ -100,6 +110,9 @@ impl Connections {
             } else {
                 if !request.body().is_end_stream() {
                     own_wakes.start_catching();
+                }
+                if self.tls.is_some() {
+                    https::mark_request(request.headers_mut());
                 }
                 Either::Right(self.routes.answer(request, peer).map(uncached_by_default))
             };
@@ -122,7 +135,23 @@ impl Connections {
         let _ = connection.await;
     }
 
+    /// Does the TLS handshake, if this port has one.
+    async fn shake_hands(&self, stream: TcpStream) -> Option<Stream> {
+        let Some(tls) = &self.tls else { return Some(Stream::Left(stream)) };
+        let too_late = async {
+            self.closing.cancelled().await;
+            tokio::time::sleep(LAST_REQUEST_WITHIN).await;
+        };
+        tokio::select! {
+            stream = tls.accept(stream, self.timeout, https::NOT_HTTPS) => stream.map(Stream::Right),
+            () = too_late => None,
+        }
+    }
+
     fn finish(&self, mut response: Response) -> Response {
+        if self.tls.is_some() {
+            https::secure_cookies(response.headers_mut());
+        }
         if self.asks_to_close.load(Ordering::Relaxed) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }

@@ -20,6 +20,7 @@ fn server() -> (Server, impl Future<Output = ()> + Send + 'static) {
     Server::new(
         bind("127.0.0.1:0".parse().unwrap()).unwrap(),
         router.into(),
+        None,
         limits,
         LostConnections::new(&Registry::new().unwrap(), Loss::Connections),
     )
@@ -62,6 +63,7 @@ async fn a_bound_address_refuses_connections_until_the_server_starts() {
     let _server = Server::new(
         listener,
         Router::new().into(),
+        None,
         limits,
         LostConnections::new(&Registry::new().unwrap(), Loss::Connections),
     )

@@ -1,0 +1,84 @@
+//! The TLS certificates that a process presents, and what can be wrong with them.
+
+use std::time::Duration;
+
+use super::timestamp::UnixMs;
+
+/// How long before its end a certificate should have been renewed. `dashboards/rules/alerts.yml` has the same rule.
+const RENEWED_BEFORE: Duration = Duration::from_hours(14 * 24);
+
+/// Where a certificate is presented.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TlsPort {
+    Https,
+    Resp,
+    /// Both ends of the connections to allocators.
+    Cluster,
+}
+
+/// The certificate that a port presents, which may be older than its file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServedCertificate {
+    pub port: TlsPort,
+    pub valid_from: UnixMs,
+    pub expires_at: UnixMs,
+    pub lifetime: Duration,
+    pub checked_at: UnixMs,
+    /// Why the current files weren't loaded.
+    pub refusal: Option<String>,
+    /// Whether `cluster.tls.ca` has other authorities than at the start.
+    pub authorities_differ: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CertificateProblem {
+    Expired(UnixMs),
+    NotValidUntil(UnixMs),
+    Refused(String),
+    ExpiresIn(Duration),
+    AuthoritiesDiffer,
+}
+
+impl TlsPort {
+    /// The value of the label `port` in metrics.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Https => "https",
+            Self::Resp => "resp",
+            Self::Cluster => "cluster",
+        }
+    }
+
+    /// The section with the settings `cert` and `key`.
+    pub const fn section(self) -> &'static str {
+        match self {
+            Self::Https | Self::Resp => self.label(),
+            Self::Cluster => "cluster.tls",
+        }
+    }
+}
+
+impl ServedCertificate {
+    pub fn time_left(&self) -> Duration {
+        self.expires_at.since(self.checked_at)
+    }
+
+    /// All problems, the worst first.
+    pub fn problems(&self) -> Vec<CertificateProblem> {
+        let mut problems = Vec::new();
+        // Tools renew a certificate when a third of its lifetime is left, which may be only hours.
+        let is_overdue = self.time_left() < RENEWED_BEFORE.min(self.lifetime / 4);
+        if self.checked_at >= self.expires_at {
+            problems.push(CertificateProblem::Expired(self.expires_at));
+        } else if self.checked_at < self.valid_from {
+            problems.push(CertificateProblem::NotValidUntil(self.valid_from));
+        } else if is_overdue {
+            problems.push(CertificateProblem::ExpiresIn(self.time_left()));
+        }
+        problems.extend(self.refusal.clone().map(CertificateProblem::Refused));
+        if self.authorities_differ {
+            problems.push(CertificateProblem::AuthoritiesDiffer);
+        }
+        problems
+    }
+}
