@@ -42,6 +42,9 @@ inhibit_rules:
   # Members that are down or behind are the reason why the group has no leader.
   - source_matchers: ['alertname="StintNoLeader"']
     target_matchers: ['alertname=~"StintNodeDown|StintQuorumAtRisk|StintMemberBehind|StintElectionsFrequent|StintAllocatorSlow"']
+  # Without a leader, IDs fail.
+  - source_matchers: ['alertname="StintNoLeader"']
+    target_matchers: ['alertname=~"StintNoIds|StintIdsFailing"']
   # If a member is down, one alert about it is enough.
   - source_matchers: ['alertname="StintQuorumAtRisk"']
     target_matchers: ['alertname=~"StintMemberBehind|StintElectionsFrequent"']

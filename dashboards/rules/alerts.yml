@@ -116,6 +116,37 @@ groups:
             Services that get their IDs with INCR get errors instead. `stint doctor` names the cause.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintredisportfailing'
 
+      # The errors of an election leave the window before `for` has passed. A quota or a pause is no server error.
+      - alert: StintIdsFailing
+        expr: >-
+          label_replace(
+            sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[2m]))
+            / sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)"}[2m])) > 0.05
+            and sum(increase(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[10m])) > 5,
+            "port", "http", "", "")
+          or label_replace(
+            sum(rate(stint_resp_commands_total{outcome="failed"}[2m])) / sum(rate(stint_resp_commands_total[2m])) > 0.05
+            and sum(increase(stint_resp_commands_total{outcome="failed"}[10m])) > 5,
+            "port", "resp", "", "")
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests for IDs fail ({{ $labels.port }})"
+          description: >-
+            Services have been getting server errors instead of IDs for minutes. `stint doctor` names the cause.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintidsfailing'
+
+      # This needs no requests. A node that still has reserved IDs reports 0.5, and one without allocators nothing.
+      - alert: StintNoIds
+        expr: max(last_over_time(stint_works{use="ids"}[45s])) == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: No node can issue IDs
+          description: >-
+            The nodes run, but get no IDs from the allocators, and have none in reserve.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnoids'
+
   # --- Nodes ------------------------------------------------------------------------------------------------------------
   - name: stint-nodes
     rules:
@@ -419,9 +450,16 @@ groups:
   - name: stint-allocator
     rules:
       # An election takes half a second. Reserved IDs last for at least 5 minutes, so there is still time to act after
-      # one. If all members are down, there are no samples of stint_raft_has_leader, only of `up`.
+      # one. If all members are down, there are no samples of stint_raft_has_leader. Then the evidence is the job of the
+      # allocators, or what the other nodes say, or a target that is down and was a member.
       - alert: StintNoLeader
-        expr: (max(stint_raft_has_leader) or 0 * max(last_over_time(up{job="stint-allocator"}[45s]))) == 0
+        expr: >-
+          (
+            max(stint_raft_has_leader)
+            or 0 * max(last_over_time(up{job="stint-allocator"}[45s]))
+            or max(last_over_time(stint_component_ok{component="allocator"}[45s]))
+            or 0 * max(last_over_time(up[45s]) == 0 and last_over_time(stint_raft_has_leader[1d]))
+          ) == 0
         for: 1m
         labels: {severity: page}
         annotations:

@@ -16,6 +16,7 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 const MANUAL: Manual = Manual {
     runbook: include_str!("../manual/runbook"),
     allocator: include_str!("../manual/allocator"),
+    backup: include_str!("../manual/backup"),
     database: include_str!("../manual/database"),
 };
 

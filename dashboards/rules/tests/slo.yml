@@ -126,6 +126,7 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="StintApiFailing",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintIdsFailing",severity="page"}', value: 1}
       - {expr: *firing, eval_time: 40m, exp_samples: []}
 
   # From 10 to 20 min, every INCR fails. Refused commands don't count, and neither do three failures in ten minutes.

@@ -4,6 +4,7 @@
 //! carries a timestamp from the leader of the term in which it is appended.
 
 mod commands;
+mod description;
 mod hand_over;
 mod leader;
 mod members;
@@ -105,6 +106,7 @@ pub struct Group {
     peers: Peers,
     elections: Arc<Elections>,
     calendar: OnceLock<Calendar>,
+    description: description::Description,
     proposer: Arc<Proposer>,
     clock: Arc<dyn Clock>,
     pub(crate) admin_log: AdminLog,
@@ -212,6 +214,7 @@ impl Group {
             peers,
             elections,
             calendar: OnceLock::new(),
+            description: description::Description::default(),
             proposer,
             clock: Arc::clone(&options.clock),
             admin_log: AdminLog::new(options.admin_log, options.clock),

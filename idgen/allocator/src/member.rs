@@ -137,6 +137,8 @@ impl AllocatorMember {
             founders: cluster.and_then(|cluster| cluster.founders.clone()),
             bootstrapping,
             has_pools: true,
+            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+            label: self.group().and_then(|group| group.label()),
             free_bytes: self.group().and_then(|group| group.free_bytes()),
             write_time: self.group().map(|group| group.write_time()).unwrap_or_default(),
             cannot_call: self.group().and_then(|group| group.cannot_call()),

@@ -95,6 +95,10 @@ pub(crate) struct Hello {
     /// Whether the logs have diverged: the node has applied a different entry at the index of the caller's last entry.
     #[serde(default)]
     pub(crate) has_other_history: bool,
+    /// Its version, for people.
+    pub(crate) version: Option<String>,
+    /// The label of the node in its process, if it serves IDs.
+    pub(crate) label: Option<String>,
 }
 
 /// Whether a member's data can be trusted in Raft, or how far its recovery is. `group::recovery` has the rules.

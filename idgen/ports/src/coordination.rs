@@ -375,6 +375,15 @@ pub struct Condition {
     /// The most ordered IDs that this member commits in advance while it leads. 0 turns windows off.
     #[serde(default)]
     pub ordered_window: Option<u64>,
+    /// Each member's version when it last answered. Members before 0.1.3 report none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub versions: BTreeMap<u64, String>,
+    /// For each member that also served IDs when it last answered, its label in the records of grants.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<u64, String>,
+    /// If this member leads: since when, in Unix milliseconds and to about a second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leads_since_ms: Option<u64>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
     #[serde(skip)]
     pub commit_error: Option<String>,

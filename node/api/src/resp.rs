@@ -15,6 +15,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use stint_telemetry::metrics::RespMetrics;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -100,9 +101,13 @@ impl RespServer {
         let stopping = self.stopping.cancelled();
         tokio::pin!(too_late, stopping);
         while session.is_open() {
+            let sampled = if input.is_empty() { None } else { RespMetrics::start_sample() };
             let used = answer(&mut session, &input, &mut output).await;
             input.drain(..used);
             if !output.is_empty() {
+                if let Some(began) = sampled {
+                    self.commands.metrics.duration.record(began.elapsed());
+                }
                 let write = async {
                     stream.write_all(&output).await?;
                     stream.flush().await

@@ -38,7 +38,21 @@ const load = async (address, options) => {
     location.assign(response.url);
     return new Promise(() => {});
   }
-  return new DOMParser().parseFromString(await response.text(), "text/html");
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (!page.querySelector("script[src*='/static/stint.js']")) throw new Error("not Stint's page", { cause: response.status });
+  return page;
+};
+
+// Stint may have done what the form asked for, so only the person can decide to send it again.
+const showFailure = (form, error) => {
+  form.inert = false;
+  form.querySelector("[data-failure]")?.remove();
+  const failure = Object.assign(document.createElement("p"), { className: "state bad", role: "alert", tabIndex: -1 });
+  const cause = error.cause ? `The server answered with the status ${error.cause}.` : "The server didn’t answer.";
+  failure.textContent = `${cause} ${form.dataset.unsure ?? "The link may or may not have been saved."} What you typed is still here.`;
+  failure.dataset.failure = "";
+  form.append(failure);
+  failure.focus();
 };
 
 const copy = (text) => {
@@ -84,9 +98,8 @@ document.addEventListener("submit", async (event) => {
     const changed = document.querySelector("main [aria-invalid=true]") ?? document.querySelector("main [tabindex='-1']");
     chooseZone();
     changed?.focus();
-  } catch {
-    // The browser shows what is wrong.
-    form.submit();
+  } catch (error) {
+    showFailure(form, error);
   }
 });
 
@@ -133,7 +146,7 @@ const refresh = async () => {
   // The query would repeat the lookup of an ID.
   const page = await load(location.pathname, { signal: AbortSignal.timeout(8000) }).catch(() => null);
   if (!page?.querySelector("[data-refresh]")) {
-    if (parts.length > 0) document.title = "No answer";
+    if (parts.length > 0) status.textContent = document.title = "No answer";
     return document.querySelector("[data-stale]")?.removeAttribute("hidden");
   }
   // The page title shows the current status.

@@ -11,6 +11,7 @@ mod times;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::format::without_separators;
 use stint_api::http::html::zone::Zone;
 use stint_api::http::wire::links::{CreateLinkRequest, SocialBody, UpdateLinkRequest};
 use stint_model::domain::label::Notes;
@@ -391,7 +392,7 @@ fn split_names(text: &str) -> Vec<String> {
 }
 
 fn number<T: std::str::FromStr>(field: &str, text: Option<String>) -> Result<Option<T>, Problem> {
-    text.map(|text| text.parse().map_err(|_| wrong(field, "use a whole number"))).transpose()
+    text.map(|text| without_separators(&text).parse().map_err(|_| wrong(field, "use a whole number"))).transpose()
 }
 
 fn wrong(field: &str, advice: &str) -> Problem {

@@ -135,6 +135,9 @@ pub struct Member {
     pub number: Option<u64>,
     /// The allocator's address, `host:port`. Empty if the allocator is part of this process.
     pub name: String,
+    /// The label of its own node in the records of grants, unless another member has the same.
+    pub label: Option<String>,
+    pub version: Option<String>,
     /// False for a learner: an allocator that was just added and doesn't vote yet.
     pub is_voter: bool,
     pub state: MemberState,
@@ -179,6 +182,12 @@ impl InspectCluster {
     /// The current state, as far as it is in memory.
     pub fn known(&self) -> Overview {
         self.known.overview()
+    }
+
+    /// Like [`Self::known`], with the members as an allocator sees them. This lists no namespace and commits nothing.
+    pub async fn with_members(&self) -> Overview {
+        let (allocators, condition) = self.allocator.status_with(&Listed::Nothing).await.ok().unzip();
+        Overview { allocators, condition: condition.unwrap_or_default(), ..self.known() }
     }
 
     /// See [`KnownServers::reserved`].
@@ -269,7 +278,9 @@ impl Overview {
     /// The allocators, if one of them has answered.
     pub fn members(&self) -> Vec<Member> {
         let Some(status) = &self.allocators else { return Vec::new() };
-        let is_leaders_view = status.leader == Some(status.node_id);
+        let is_leaders_view = status.is_from_leader();
+        let labels = &self.condition.labels;
+        let is_unique = |label: &&String| labels.values().filter(|other| other == label).count() == 1;
         let state = |member: &MemberStatus| match (status.last_log_index, member.matched_index) {
             _ if status.leader == Some(member.node_id) => MemberState::Leads,
             _ if status.leader.is_none() && status.node_id == member.node_id => MemberState::Leaderless,
@@ -284,6 +295,8 @@ impl Overview {
         let member = |member: &MemberStatus| Member {
             number: Some(member.node_id),
             name: member.address.clone(),
+            label: labels.get(&member.node_id).filter(is_unique).cloned(),
+            version: self.condition.versions.get(&member.node_id).cloned(),
             is_voter: member.is_voter,
             state: state(member),
         };

@@ -13,7 +13,7 @@ use stint_idgen::{IdRange, Key, KeyCodec, Lane, base62};
 use stint_model::domain::access::Scope;
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
+use stint_model::ports::coordination::{Allocator, CoordinationError, Listed, NamespaceReport};
 use stint_model::ports::id_source::{IdError, IdRun, SNOWFLAKE};
 
 pub use self::blocks::{Block, hides_counters};
@@ -78,6 +78,8 @@ pub enum Trace {
     NotIssued,
     /// The restored data lacks the ID, and the namespace is paused: the ID may have been issued after the backup.
     Unknown,
+    /// The member that answered lacks the ID, but no leader confirms that it is still free.
+    Unconfirmed,
     /// The ID belongs to this grant.
     Granted {
         grant: GrantRecord,
@@ -169,7 +171,11 @@ impl DecodeIds {
             let parts = epoch.decode(id).ok_or_else(|| foreign(namespace, id, "Snowflake IDs are below 2^63"))?;
             return Ok(DecodedId { id, code: None, counter: None, trace: Trace::Snowflake(parts) });
         }
-        let report = self.report(namespace).await?;
+        let Some(report) = self.allocator.namespace(namespace).await? else {
+            // A tenant of a paused pattern may have begun after the backup.
+            self.allocator.pattern_of(namespace).await?.filter(|it| it.paused).ok_or_else(|| unknown(namespace))?;
+            return Ok(DecodedId { id, code: None, counter: None, trace: Trace::Unknown });
+        };
         let other_digits = || foreign(namespace, id, "it has another number of digits");
         let hidden = scrambler(&report)?.map(|it| it.counter(id).ok_or_else(other_digits)).transpose()?;
         // The allocator knows only unscrambled counters, so look a scrambled ID up by its counter.
@@ -177,10 +183,7 @@ impl DecodeIds {
         let outside = || foreign(namespace, id, "it is outside the namespace's range, or has another offset");
         let counter = spec.counter(plain).ok_or_else(outside)?;
         let trace = self.trace(namespace, (plain, counter), |range| IdRun::of_counters(&spec, range)).await?;
-        let trace = match trace.ok_or_else(outside)? {
-            Trace::NotIssued if report.paused => Trace::Unknown,
-            trace => trace,
-        };
+        let trace = trace.ok_or_else(outside)?;
         Ok(DecodedId { id, code: None, counter: hidden, trace })
     }
 
@@ -212,6 +215,20 @@ impl DecodeIds {
         self.allocator.namespace(namespace).await?.ok_or_else(|| unknown(namespace))
     }
 
+    /// The state of a counter for which one member knows no grant. That member may be behind, or cut off.
+    async fn confirm_free(&self, namespace: &NamespaceName, counter: u64) -> Trace {
+        let listed = Listed::Page { from: namespace.to_string(), count: 1 };
+        let Ok((status, condition)) = self.allocator.status_with(&listed).await else { return Trace::Unconfirmed };
+        let is_free = status.namespaces.iter().any(|it| it.name == *namespace && counter >= it.floor);
+        if condition.paused.contains(namespace) {
+            Trace::Unknown
+        } else if is_free && status.is_from_leader() {
+            Trace::NotIssued
+        } else {
+            Trace::Unconfirmed
+        }
+    }
+
     /// Asks the allocator for the origin of an ID with this counter. `None` if the namespace has no such ID.
     async fn trace(
         &self,
@@ -222,7 +239,7 @@ impl DecodeIds {
         let origin = self.allocator.find_origin(namespace, id).await?.ok_or_else(|| unknown(namespace))?;
         Ok(match origin {
             IdOrigin::Foreign => None,
-            IdOrigin::NotGranted => Some(Trace::NotIssued),
+            IdOrigin::NotGranted => Some(self.confirm_free(namespace, counter).await),
             IdOrigin::Forgotten { before_ms } => Some(Trace::Forgotten { before_ms }),
             IdOrigin::Granted(grant) => {
                 let run = run(grant.range).expect("granted counters lie in their namespace");

@@ -224,9 +224,11 @@ impl ManageNamespaces {
     /// namespaces come first, and the rest are sorted by how soon they run out.
     pub async fn supplies(&self, sender: &Identity, now_ms: u64) -> Result<Vec<Supply>, NamespaceError> {
         let (status, condition) = self.allocator.status_and_condition().await?;
+        let is_current = status.is_from_leader();
         let supply = |namespace: NamespaceStatus| {
             let recent = status.activity.granted.get(&namespace.name).copied();
-            Supply::new(condition.report(namespace), recent, now_ms)
+            let supply = Supply::new(condition.report(namespace), recent, now_ms);
+            if is_current { supply } else { Supply { bound: None, ..supply } }
         };
         let mut supplies: Vec<_> =
             status.namespaces.into_iter().filter(|it| sender.may_use(it.name.as_str())).map(supply).collect();

@@ -129,7 +129,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
             (admin_address, Front::Admin(Box::new(frontend)))
         }
         Bound::Node(ports) => {
-            let node = start_own_node(config, *ports, Arc::clone(&member) as _, tls, registry, &background, runtime)?;
+            let node = start_own_node(config, *ports, Arc::clone(&member), tls, registry, &background, runtime)?;
             (node.admin_address, Front::Node(Box::new(node)))
         }
     };

@@ -87,7 +87,14 @@ impl KnownServers for NodeComponents {
         let countries = self.countries.as_ref().and_then(|countries| countries.warning());
         let mut addresses = self.allocators.as_ref().map(|group| group.addresses()).unwrap_or_default();
         addresses.sort_unstable();
-        let member = |name| Member { number: None, name, is_voter: true, state: MemberState::Unreachable };
+        let member = |name| Member {
+            number: None,
+            name,
+            label: None,
+            version: None,
+            is_voter: true,
+            state: MemberState::Unreachable,
+        };
         Overview {
             last_known: addresses.into_iter().map(member).collect(),
             node: Some(self.node.clone()),

@@ -157,7 +157,7 @@ pub(super) fn start_ids_only(
 
 /// The node's name in the allocators' records: `hostname:port`. The listen address is no use, because in containers it
 /// is `0.0.0.0` on every node.
-fn label(ports: &Ports) -> String {
+pub(super) fn label(ports: &Ports) -> String {
     let system = rustix::system::uname();
     format!("{}:{}", system.nodename().to_string_lossy(), ports.address.port())
 }

@@ -36,7 +36,7 @@ pub(super) async fn run() -> anyhow::Result<ExitCode> {
     }
     drop(members);
     terminal.print(&format!("\n{}\nAll members have stopped, and their data is deleted.\n", traffic.summary()))?;
-    Ok(ExitCode::SUCCESS)
+    Ok(if traffic.was_correct() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 async fn show(members: &mut Members, terminal: &mut Terminal, traffic: &Traffic) -> anyhow::Result<()> {
@@ -126,8 +126,8 @@ async fn prepare(members: &mut Members) -> anyhow::Result<()> {
         }
     }
     let connection = connection(&members.running[0], &members.key);
-    // With small blocks, the console's picture changes within minutes.
-    for arguments in [&[NAMESPACE][..], &[NORMAL, "--max-block=1000"], &[ORDERED, "--ordered"]] {
+    // Each member issues ten IDs a second, so its lane in the console gets a block every 15 s.
+    for arguments in [&[NAMESPACE][..], &[NORMAL, "--max-block=150"], &[ORDERED, "--ordered"]] {
         let line = [&["stint", "namespaces", "create"], arguments].concat();
         let Command::Namespaces(create) = Invocation::parse(line)?.command else {
             unreachable!("these arguments name that command")

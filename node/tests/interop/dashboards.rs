@@ -4,6 +4,7 @@
 mod allocators;
 mod certificate;
 mod clicks;
+mod id_cluster;
 mod proxy;
 
 use std::path::Path;
@@ -69,6 +70,9 @@ const ONLY_DURING_PROBLEMS: [&str; 3] = ["ALERTS", "\"429|503\"", "\"5..\""];
 /// Parts of queries that never have data in this test: links have one source of IDs, and no Snowflake ID is discarded.
 const NEVER_IN_THIS_TEST: [&str; 2] = ["stint_id_source_switches_total", "stint_snowflake_discarded_total"];
 
+/// Parts of queries whose features this fleet lacks. `id_cluster.rs` tests them.
+const ONLY_IN_ID_CLUSTER: [&str; 2] = ["stint_resp_", "stint_tls_"];
+
 /// A fleet, and a Prometheus that scrapes all its processes.
 struct Watched {
     fleet: Fleet,
@@ -122,8 +126,8 @@ fn allocator_targets(cluster: &Cluster) -> Vec<String> {
     (1..=3).map(|node_id| target(cluster.node(node_id))).collect()
 }
 
-/// Every query of every panel, with the panel's name. [`OR_ZERO`] is removed from queries that will have data.
-fn queries() -> Vec<(String, String)> {
+/// The queries of the wanted panels, with each panel's name. [`OR_ZERO`] is removed from queries that will have data.
+fn queries(is_wanted: impl Fn(&str, &Value) -> bool) -> Vec<(String, String)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../dashboards");
     let mut found = Vec::new();
     for name in ["overview", "ids", "data-path", "clicks"] {
@@ -132,6 +136,9 @@ fn queries() -> Vec<(String, String)> {
         let mut panels = dashboard["panels"].as_array().cloned().expect("it has panels");
         while let Some(panel) = panels.pop() {
             panels.extend(panel["panels"].as_array().cloned().unwrap_or_default());
+            if !is_wanted(name, &panel) {
+                continue;
+            }
             for target in panel["targets"].as_array().into_iter().flatten() {
                 let query = target["expr"].as_str().expect("a target has a query").replace("$__rate_interval", "15s");
                 let mut query = query.replace("$job", ".*").replace("$instance", ".*");
@@ -142,7 +149,7 @@ fn queries() -> Vec<(String, String)> {
             }
         }
     }
-    assert!(found.len() > 50, "{} queries", found.len());
+    assert!(found.len() > 10, "{} queries", found.len());
     found
 }
 
@@ -210,8 +217,10 @@ async fn every_panel_has_data_and_alerts_fire_when_their_fault_occurs() {
     let mut loads = JoinSet::new();
     loads.spawn(load(clients.to_vec()));
 
+    let mut all = queries(|_, _| true);
+    all.retain(|(_, query)| !ONLY_IN_ID_CLUSTER.iter().any(|part| query.contains(part)));
     let (of_trouble, of_load): (Vec<_>, Vec<_>) =
-        queries().into_iter().partition(|(_, query)| ONLY_DURING_PROBLEMS.iter().any(|part| query.contains(part)));
+        all.into_iter().partition(|(_, query)| ONLY_DURING_PROBLEMS.iter().any(|part| query.contains(part)));
     assert!(of_trouble.len() >= ONLY_DURING_PROBLEMS.len(), "{of_trouble:?}");
     wait_for_data(&watched.prometheus, of_load).await;
     // A node reserves few IDs until it has measured its rate. So alerts may fire at first.

@@ -1,6 +1,7 @@
 //! The pages "IDs" and "Cluster" on nodes without a database, and the pages of namespaces.
 
 mod access;
+mod bounds;
 
 use std::collections::BTreeMap;
 
@@ -30,10 +31,10 @@ type Blocks = BTreeMap<u64, (String, String, u64)>;
 
 fn in_picture(page: &Response) -> Blocks {
     let mut blocks = Blocks::new();
-    for lane in parts(page.text(), "<p class=\"wrap\"><strong>", "</svg>") {
+    for lane in parts(page.text(), "<p class=\"wrap\"><strong>Member ", "</div>") {
         for piece in parts(lane, "<rect class=\"", "</rect>") {
             let id = |start, end| parts(piece, start, end)[0].replace(',', "").parse().unwrap();
-            let (node, state) = (lane.split('<').next().unwrap(), piece.split('"').next().unwrap());
+            let (node, state) = (parts(lane, "</strong> ", "\n")[0], piece.split('"').next().unwrap());
             blocks.insert(id(": ", "–"), (node.to_owned(), state.to_owned(), id("–", ", ")));
         }
     }

@@ -16,7 +16,12 @@ use super::Client;
 
 static MANUAL: LazyLock<Manual> = LazyLock::new(|| {
     let page = |name: &str| &*std::fs::read_to_string(format!("manual/{name}")).expect("the page is there").leak();
-    Manual { runbook: page("runbook"), allocator: page("allocator"), database: page("database") }
+    Manual {
+        runbook: page("runbook"),
+        allocator: page("allocator"),
+        backup: page("backup"),
+        database: page("database"),
+    }
 });
 
 /// A running `dev` node.

@@ -27,6 +27,8 @@ fn empty(node_id: NodeId) -> Hello {
         incarnation: incarnation(node_id),
         cluster_id: None,
         founders: None,
+        version: None,
+        label: None,
         bootstrapping,
         write_time: std::time::Duration::ZERO,
         cannot_call: None,

@@ -145,6 +145,7 @@ impl Group {
                 condition.paused.extend(self.is_paused(state, name, now_ms).then(|| name.clone()));
             }
         });
+        self.describe_members(&mut condition);
         condition.has_working_leader = Some(self.working_leader().is_some());
         condition.ordered_window = Some(self.proposer.windows.lock().largest);
         let answering: Vec<_> = self.survey.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();

@@ -104,6 +104,11 @@ impl Survey {
         self.last.lock().get(&node_id)?.0.free_bytes
     }
 
+    /// The members' last answers, however old.
+    pub(super) fn last_answers(&self) -> Vec<Hello> {
+        self.last.lock().values().map(|(hello, _)| hello.clone()).collect()
+    }
+
     /// The members' last answers, unless they are stale.
     pub(super) fn current(&self) -> Vec<Hello> {
         let (now, limit) = (self.clock.monotonic(), self.peers.round_trip().scale(CURRENT_FOR));

@@ -41,6 +41,7 @@ impl Group {
                 return format!("writing to the data directory failed: {error}");
             }
             self.note_progress();
+            self.note_leadership();
             self.note_missed_answer(&answers);
             let mut standings = answers.values().flatten().map(|hello| hello.standing).chain([self.standing()]);
             let is_calm = standings.all(|standing| standing == Standing::Whole) && self.leader().is_some();

@@ -107,3 +107,10 @@ pub(super) fn left(spec: &NamespaceSpec, floor: u64, granted: u64) -> u64 {
     let in_quota = spec.quota.map_or(u64::MAX, |quota| quota.saturating_sub(granted));
     spec.counter_limit().saturating_sub(floor).min(in_quota)
 }
+
+impl ClusterStatus {
+    /// Whether the leader has made this status. Any other member may lack the latest grants.
+    pub fn is_from_leader(&self) -> bool {
+        self.leader == Some(self.node_id)
+    }
+}

@@ -264,7 +264,10 @@ pub enum Refusal {
     #[error("the namespace `{0}` is paused, because the allocators don't know which of its IDs were issued")]
     Paused(NamespaceName),
     /// A paused namespace can't resume at an ID that is known to be granted already.
-    #[error("use a floor of at least {lowest}, because lower IDs were granted already")]
+    #[error(
+        "IDs below {lowest} were granted already, and higher ones may have been issued after the backup; use a floor \
+         above the highest ID in your tables"
+    )]
     FloorTooLow {
         /// The lowest ID that is not known to be granted.
         lowest: u64,

@@ -7,6 +7,8 @@ pub struct Manual {
     pub runbook: &'static str,
     /// `docs/running/allocator.md`
     pub allocator: &'static str,
+    /// `docs/running/backup.md`
+    pub backup: &'static str,
     /// `docs/running/database.md`
     pub database: &'static str,
 }

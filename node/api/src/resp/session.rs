@@ -197,7 +197,9 @@ impl<'a> Session<'a> {
     }
 
     fn write(&self, answer: Result<Answer, Problem>, output: &mut Vec<u8>) {
+        let mut has_failed = false;
         let answer = answer.unwrap_or_else(|problem| {
+            has_failed = problem.kind().status().is_server_error();
             self.commands.failures.note(INCREMENTS, &problem, "resp", None);
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
@@ -208,7 +210,7 @@ impl<'a> Session<'a> {
             Answer::Error(code, format!("{}: {}", problem.kind().slug(), problem.detail()))
         });
         match answer {
-            Answer::Error("LOADING", _) => &self.commands.metrics.failed,
+            Answer::Error(code, _) if has_failed || code == "LOADING" => &self.commands.metrics.failed,
             Answer::Error(..) => &self.commands.metrics.refused,
             _ => &self.commands.metrics.ok,
         }

@@ -163,17 +163,19 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
         floors::confirm(&client.json(&Call::get(path.clone())).await?, floor, args.max, console)?;
     }
     let namespace: Record = client.json(&Call::patch(path, &request)).await?;
+    let is_paused = namespace.get("paused") == Some(&Value::Bool(true));
     if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
         if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
             console.note("the floor was already higher, and never goes down");
-            if namespace.get("ordered") == Some(&Value::Bool(true)) && namespace.text("kind") == "counter" {
+            let is_ordered = namespace.get("ordered") == Some(&Value::Bool(true));
+            if is_ordered && !is_paused && namespace.text("kind") == "counter" {
                 console.note("any ID below it may have been issued until now; new IDs begin there");
             }
         } else if !args.resume && namespace.text("kind") != "periodic" {
             console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
         }
     }
-    if namespace.get("paused") == Some(&Value::Bool(true)) {
+    if is_paused {
         console.note("the namespace stays paused: see \"Resume a namespace\" in docs/running/backup.md");
     }
     print(&namespace, &args.namespace, console)

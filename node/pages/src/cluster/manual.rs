@@ -24,9 +24,10 @@ struct Document {
     markdown: fn(&Manual) -> &'static str,
 }
 
-const DOCUMENTS: [Document; 3] = [
+const DOCUMENTS: [Document; 4] = [
     Document { name: "runbook", title: "Runbook", markdown: |manual| manual.runbook },
     Document { name: "allocator", title: "Allocators", markdown: |manual| manual.allocator },
+    Document { name: "backup", title: "Backups", markdown: |manual| manual.backup },
     Document { name: "database", title: "Postgres", markdown: |manual| manual.database },
 ];
 

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use indexmap::IndexMap;
 use stint_api::diagnosis::{Verdict, headroom, short_name};
-use stint_api::http::html::format::{number, rounded, span};
+use stint_api::http::html::format::{number, rounded, span, time};
 use stint_idgen::allocator::HolderStatus;
 use stint_model::domain::certificate::{CertificateProblem, ServedCertificate, TlsPort};
 use stint_model::domain::database::Replica;
+use stint_model::domain::timestamp::UnixMs;
 use stint_service::cluster::{Contact, Member, MemberState, Overview, ReservedIds};
 
 /// How many rows a table shows.
@@ -93,7 +94,7 @@ pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
     let tenants = Some(overview.tenants_with_ids).filter(|count| *count > 0);
     let panels = [
         Panel {
-            note: windows(overview),
+            note: [leadership(overview), windows(overview)].into_iter().flatten().reduce(|all, next| all + " " + &next),
             ..panel("Allocators", "give out blocks of IDs", "State", "Behind", allocators(overview))
         },
         Panel {
@@ -133,12 +134,19 @@ fn allocators(overview: &Overview) -> Vec<Row> {
             MemberState::Unknown => (Level::Warn, "Not known".to_owned(), None),
         };
         let row = Row::new(&member.name, level, state, behind.as_deref().unwrap_or("–"));
+        let version = member.version.map(|version| format!(", version {version}")).unwrap_or_default();
         match member.number {
-            Some(number) => Row { name: format!("Member {number}"), detail: Some(row.name), ..row },
+            Some(number) => Row { name: format!("Member {number}"), detail: Some(row.name + &version), ..row },
             None => row,
         }
     };
     members.into_iter().map(row).collect()
+}
+
+fn leadership(overview: &Overview) -> Option<String> {
+    let leader = overview.allocators.as_ref()?.leader?;
+    let since = time(UnixMs::from_clock(overview.condition.leads_since_ms?));
+    Some(format!("Member {leader} has led since {since}."))
 }
 
 fn windows(overview: &Overview) -> Option<String> {
@@ -217,11 +225,13 @@ fn nodes(overview: &Overview, now_ms: u64) -> Vec<Row> {
     if nodes.len() <= LISTED {
         nodes.sort_unstable_keys();
     }
+    let members = overview.members();
     let row = |node: HolderStatus| {
+        let member = members.iter().find(|member| member.label.as_ref() == Some(&node.label));
         let silence = Duration::from_millis(now_ms.saturating_sub(node.seen_ms));
         Row {
             name: node.label,
-            detail: None,
+            detail: member.and_then(|member| member.number).map(|number| format!("Member {number}")),
             level: None,
             state: rounded(node.ids),
             value: format!("{} ago", span(silence)),

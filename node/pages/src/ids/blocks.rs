@@ -10,6 +10,7 @@ use stint_api::http::state::IdApi;
 use stint_idgen::allocator::{GrantFate, HolderId};
 use stint_model::domain::identity::Identity;
 use stint_model::ports::coordination::NamespaceReport;
+use stint_service::cluster::{MemberState, Overview};
 use stint_service::decode_ids::{Block, DecodeError};
 
 use super::visit::unless_silent;
@@ -51,6 +52,10 @@ pub(super) struct Lane {
     pub(super) node: String,
     /// Whether the node has made this page.
     pub(super) is_own: bool,
+    /// The number of the member in the node's process.
+    pub(super) member: Option<u64>,
+    /// That member's icon and state, unless it simply follows.
+    pub(super) state: Option<(&'static str, &'static str)>,
     /// The node's latest live blocks in words.
     pub(super) holds: String,
 }
@@ -108,6 +113,7 @@ impl Blocks {
         api: &IdApi,
         sender: &Identity,
         namespace: &NamespaceReport,
+        is_current: bool,
         own: OwnNode<'_>,
     ) -> Result<Self, Problem> {
         if namespace.status.ordered {
@@ -124,11 +130,43 @@ impl Blocks {
             Some((Some(latest), Some(live))) if !latest.is_empty() => {
                 Self::Shown(Picture::new(latest, live, own, api.clock.unix_ms()))
             }
+            _ if namespace.paused || !is_current => Self::Missing("No block is known."),
             _ if namespace.status.totals.granted == 0 => {
                 Self::Missing("No node has a block yet. A node reserves one when it is first asked for an ID.")
             }
             _ => Self::Missing("No node holds a block, and no earlier one is on record."),
         })
+    }
+
+    /// Says which lanes belong to members, and how these members are.
+    pub(super) fn mark_members(&mut self, overview: &Overview) {
+        const NO_ANSWER: (&str, &str) = ("bad", "no answer");
+        let Self::Shown(picture) = self else { return };
+        let condition = &overview.condition;
+        for member in overview.members() {
+            let Some(lane) = picture.lanes.iter_mut().find(|lane| member.label.as_ref() == Some(&lane.node)) else {
+                continue;
+            };
+            // The leader also lists a member as silent if it answers, but its log doesn't count.
+            let answers = member.number.is_some_and(|number| {
+                let is_sick = condition.stuck.contains(&number) || condition.recovering.contains(&number);
+                is_sick && !condition.unreachable.contains(&number)
+            });
+            lane.member = member.number;
+            lane.state = match member.state {
+                MemberState::Leads if !overview.is_leader_silent() => Some(("good", "leader")),
+                MemberState::Leads | MemberState::Silent { .. } | MemberState::Unreachable if !answers => {
+                    Some(NO_ANSWER)
+                }
+                _ => None,
+            };
+            // This node does answer, so it only has the same label as that member.
+            if lane.is_own && lane.state == Some(NO_ANSWER) {
+                lane.member = None;
+                lane.state = None;
+            }
+        }
+        picture.lanes.sort_by_key(|lane| lane.member.unwrap_or(u64::MAX));
     }
 }
 
@@ -195,7 +233,7 @@ impl Lane {
         if !orphans.is_empty() {
             holds += " (its earlier live blocks are from before a restart)";
         }
-        Self { node: node.to_owned(), is_own, holds }
+        Self { node: node.to_owned(), is_own, member: None, state: None, holds }
     }
 }
 

@@ -27,13 +27,15 @@ pub(super) struct Facts {
 }
 
 impl Facts {
-    pub(super) fn new(namespace: &NamespaceReport, now_ms: u64) -> Self {
+    /// `is_current` says whether the leader answers. Otherwise, `namespace` may lack the latest grants.
+    pub(super) fn new(namespace: &NamespaceReport, is_current: bool, now_ms: u64) -> Self {
         let (rest, status) = (Rest::of(namespace, now_ms), &namespace.status);
         let in_window = namespace.window.and_then(|window| status.spec.id(window.next?));
         let floor = kinds::id_text(namespace.shape.as_ref(), rest.floor);
         let position = match (status.ordered, hides_counters(namespace)) {
             // An operator who resumed at the backup's position would repeat IDs.
             _ if namespace.paused => "It is unknown which IDs were issued after the backup.".to_owned(),
+            _ if !is_current => "Without a leader, it is unknown how far the IDs have got.".to_owned(),
             (true, _) if status.totals.granted == 0 => format!("No ID was issued yet. They begin at {floor} or above."),
             (true, _) => format!("All IDs so far are below {}.", in_window.map_or(floor, number)),
             (false, _) if rest.left == 0 => "Nodes get no more blocks.".to_owned(),
@@ -46,8 +48,8 @@ impl Facts {
             is_used_up: rest.left == 0,
             restart: namespace.shape.as_ref().filter(|_| status.left() > 0).and_then(kinds::restart),
             position,
-            window: (status.ordered && !namespace.paused).then(|| window(namespace, rest.floor)),
-            accounts: accounts(namespace, rest.left),
+            window: (status.ordered && is_current && !namespace.paused).then(|| window(namespace, rest.floor)),
+            accounts: accounts(namespace, (is_current && !namespace.paused).then_some(rest.left)),
             settings: settings(namespace),
         }
     }
@@ -78,7 +80,7 @@ fn window(namespace: &NamespaceReport, floor: u64) -> String {
     }
 }
 
-fn accounts(namespace: &NamespaceReport, left: u64) -> Vec<(&'static str, &'static str, String)> {
+fn accounts(namespace: &NamespaceReport, left: Option<u64>) -> Vec<(&'static str, &'static str, String)> {
     let NamespaceTotals { granted, live, used, returned, lost } = namespace.status.totals;
     let mut accounts = if namespace.status.ordered {
         let has_no_window = namespace.window.is_some_and(|window| window.largest == 0);
@@ -94,7 +96,11 @@ fn accounts(namespace: &NamespaceReport, left: u64) -> Vec<(&'static str, &'stat
         ]
     };
     let period = namespace.shape.as_ref().and_then(kinds::current_period);
-    accounts.push(("Left", period.unwrap_or("can still be granted"), kinds::ids_left(left)));
+    accounts.push((
+        "Left",
+        period.unwrap_or("can still be granted"),
+        left.map_or_else(|| "Unknown".to_owned(), kinds::ids_left),
+    ));
     accounts
 }
 

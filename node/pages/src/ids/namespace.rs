@@ -17,6 +17,7 @@ use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::coordination::ClusterStatus;
 use stint_service::cluster::Contact;
 use stint_service::decode_ids::hides_counters;
 
@@ -98,20 +99,25 @@ async fn render(
     visit: &Visit,
 ) -> Result<Response, Problem> {
     let layout = Layout::new(api, Some(session), Section::Ids);
-    let report =
-        unless_silent(api.namespaces.get(&session.identity, name).await).map_err(|problem| match problem.kind() {
-            kind @ ProblemKind::NamespaceNotFound => Problem::new(kind, format!("there is no namespace `{name}` yet")),
-            _ => problem,
-        })?;
-    let (node, now_ms) = (api.cluster.known(), api.clock.unix_ms());
+    let (report, node) = tokio::join!(api.namespaces.get(&session.identity, name), api.cluster.with_members());
+    let report = unless_silent(report).map_err(|problem| match problem.kind() {
+        kind @ ProblemKind::NamespaceNotFound => Problem::new(kind, format!("there is no namespace `{name}` yet")),
+        _ => problem,
+    })?;
+    let now_ms = api.clock.unix_ms();
+    let is_current = node.allocators.as_ref().is_some_and(ClusterStatus::is_from_leader);
     let measured = node.reserved.iter().find(|it| it.from_allocators && it.namespace == *name && !it.lasts.is_zero());
     let reserved = api.cluster.reserved(name);
     let has_ids = reserved.map_or(measured.is_some(), |count| count > 0);
     let own = OwnNode { name: node.node.as_deref().unwrap_or_default(), has_ids };
-    let blocks = match &report {
-        Some(report) => Blocks::read(api, &session.identity, report, own).await?,
+    let mut blocks = match &report {
+        Some(report) => Blocks::read(api, &session.identity, report, is_current, own).await?,
         None => Blocks::None,
     };
+    if layout.is_admin {
+        blocks.mark_members(&node);
+    }
+    let is_ordered = report.as_ref().is_some_and(|report| report.status.ordered);
     let has_counters = report.as_ref().map_or(name.is_links(), hides_counters);
     // The number would reveal the counter. Without a report, any namespace may have one.
     let shows_reserve = layout.is_admin || (report.is_some() && !has_counters);
@@ -120,7 +126,7 @@ async fn render(
         name,
         path: path(name),
         is_cut_off: report.is_none() || node.contact != Some(Contact::Works),
-        facts: report.map(|report| Facts::new(&report, now_ms)),
+        facts: report.map(|report| Facts::new(&report, is_current, now_ms)),
         blocks,
         reserved: has_ids.then_some(reserved),
         lasts: measured.map(|measured| headroom(measured.lasts)),
@@ -129,7 +135,7 @@ async fn render(
         has_patterns: false,
         drawable: Picker::only(name.as_str()),
         known: Picker::only(name.as_str()),
-        snippets: snippets(&api.settings, headers, name),
+        snippets: snippets(&api.settings, headers, name, is_ordered),
         visit,
         time: time(UnixMs::from_clock(now_ms)),
         layout,

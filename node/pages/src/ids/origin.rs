@@ -40,6 +40,11 @@ impl Origin {
                 facts: vec![("Status", "It may have been given out after the backup".to_owned())],
                 ..Self::default()
             },
+            Trace::Unconfirmed => Self {
+                title: "Not known at the moment".to_owned(),
+                facts: vec![("Status", "No leader confirms that it is free, so it may have been given out".to_owned())],
+                ..Self::default()
+            },
             Trace::Granted { grant, run, state } => Self::granted(decoded.counter.unwrap_or(id), &grant, run, state),
             Trace::Forgotten { before_ms } => Self {
                 title: format!("From {} or earlier", day(UnixMs::from_clock(before_ms))),

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::namespace_name;
-use stint_api::http::html::format::number;
+use stint_api::http::html::format::{number, without_separators};
 use stint_api::http::state::IdApi;
 use stint_idgen::base62;
 use stint_model::domain::identity::Identity;
@@ -18,7 +18,7 @@ use super::origin::Origin;
 #[derive(Debug, Deserialize)]
 pub(super) struct Wanted {
     pub(super) namespace: String,
-    pub(super) count: u64,
+    pub(super) count: String,
     #[serde(rename = "as")]
     pub(super) format: Format,
 }
@@ -50,16 +50,17 @@ pub(super) struct NewQuota {
 
 impl Default for Wanted {
     fn default() -> Self {
-        Self { namespace: String::new(), count: 1, format: Format::Number }
+        Self { namespace: String::new(), count: "1".to_owned(), format: Format::Number }
     }
 }
 
 impl Wanted {
     pub(super) async fn draw(&self, api: &IdApi, sender: &Identity) -> Result<Drawn, Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
-        let runs = api.ids.issue(sender, &namespace, self.count, self.format == Format::Ranges).await?;
-        let new = if self.count == 1 { "new ID" } else { "new IDs" };
-        Ok(Drawn { title: format!("{} {new} from {namespace}", number(self.count)), text: self.format.write(&runs) })
+        let count = whole_number("count", &self.count)?.unwrap_or(1);
+        let runs = api.ids.issue(sender, &namespace, count, self.format == Format::Ranges).await?;
+        let new = if count == 1 { "new ID" } else { "new IDs" };
+        Ok(Drawn { title: format!("{} {new} from {namespace}", number(count)), text: self.format.write(&runs) })
     }
 
     pub(super) fn is_base62(&self) -> bool {
@@ -95,7 +96,7 @@ fn range(run: &IdRun) -> String {
 /// Finds out where an ID comes from.
 pub(super) async fn find_origin(api: &IdApi, sender: &Identity, namespace: &str, id: &str) -> Result<Origin, Problem> {
     let namespace = namespace_name("namespace", namespace.to_owned())?;
-    match api.decode.decode_for(sender, &namespace, id.trim(), false).await {
+    match api.decode.decode_for(sender, &namespace, &without_separators(id.trim()), false).await {
         Ok(decoded) => Ok(Origin::new(decoded)),
         Err(DecodeError::Malformed) => Err(Problem::new(
             ProblemKind::IdNotFound,
@@ -118,7 +119,7 @@ impl NewQuota {
 pub(super) fn whole_number(field: &str, text: &str) -> Result<Option<u64>, Problem> {
     let text = text.trim();
     let wrong = |_| Problem::field(ProblemKind::InvalidField, field, format!("`{text}` isn't a whole number"));
-    if text.is_empty() { Ok(None) } else { text.parse().map(Some).map_err(wrong) }
+    if text.is_empty() { Ok(None) } else { without_separators(text).parse().map(Some).map_err(wrong) }
 }
 
 #[cfg(test)]

@@ -52,10 +52,17 @@ impl Row {
         let has_counters = supply.name.is_links() || matches!(supply.shape, Some(Shape::Scrambled { .. }));
         Self {
             name: supply.name.to_string(),
-            granted: if supply.granted == 0 { "None yet".to_owned() } else { rounded(supply.granted) },
-            below: (!has_counters && supply.granted > 0 && supply.floor > supply.granted + 1)
-                .then(|| kinds::id_text(supply.shape.as_ref(), supply.floor)),
-            left: kinds::ids_left(supply.left),
+            granted: match (supply.granted, supply.bound) {
+                (0, None) => "Unknown".to_owned(),
+                (0, Some(_)) => "None yet".to_owned(),
+                (granted, None) => format!("at least {}", rounded(granted)),
+                (granted, Some(_)) => rounded(granted),
+            },
+            below: supply
+                .bound
+                .filter(|bound| !has_counters && supply.granted > 0 && *bound > supply.granted + 1)
+                .map(|bound| kinds::id_text(supply.shape.as_ref(), bound)),
+            left: if supply.bound.is_some() { kinds::ids_left(supply.left) } else { "Unknown".to_owned() },
             kind: if supply.name.is_links() {
                 "for short links".to_owned()
             } else {
@@ -87,7 +94,7 @@ mod tests {
             shape: None,
             order: Order::None,
             granted: 938_760,
-            floor: 938_761,
+            bound: Some(938_761),
             pattern: None,
             name: "invoices".parse().unwrap(),
             quota: Some(1_000_000),
@@ -111,7 +118,7 @@ mod tests {
     #[test]
     fn the_position_is_shown_if_the_ids_do_not_count_from_1() {
         assert_eq!((&*Row::new(&supply()).granted, Row::new(&supply()).below), ("938,760", None));
-        let later = Supply { floor: 5_938_760, ..supply() };
+        let later = Supply { bound: Some(5_938_760), ..supply() };
         assert_eq!(Row::new(&later).below.as_deref(), Some("5,938,760"));
         assert_eq!(Row::new(&Supply { shape: Some(Shape::Scrambled { digits: 8 }), ..later }).below, None);
     }

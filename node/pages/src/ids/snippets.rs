@@ -12,7 +12,12 @@ pub(super) struct Snippet {
     pub(super) is_command: bool,
 }
 
-pub(super) fn snippets(settings: &HttpSettings, request: &HeaderMap, name: &NamespaceName) -> Vec<Snippet> {
+pub(super) fn snippets(
+    settings: &HttpSettings,
+    request: &HeaderMap,
+    name: &NamespaceName,
+    is_ordered: bool,
+) -> Vec<Snippet> {
     // Nodes that serve only IDs rarely have a public URL. Its default, a loopback address, is useless from elsewhere.
     let called = called_url(request).filter(|_| settings.is_local && settings.base_path().is_empty());
     let url =
@@ -22,7 +27,7 @@ pub(super) fn snippets(settings: &HttpSettings, request: &HeaderMap, name: &Name
     let redis = settings.resp.and_then(|port| redis_cli(port, &url, name));
     let commands = [("curl", curl)].into_iter().chain(redis.map(|line| ("redis-cli", line)));
     let snippet = |is_command| move |(title, code)| Snippet { title, code, is_command };
-    commands.map(snippet(true)).chain(clients(&url, name).map(snippet(false))).collect()
+    commands.map(snippet(true)).chain(clients(&url, name, is_ordered).map(snippet(false))).collect()
 }
 
 /// The address that the browser has used. `None` if it has a character that a shell or a compiler could interpret.
@@ -43,43 +48,51 @@ fn redis_cli(RespPort { address, has_tls }: RespPort, url: &str, name: &Namespac
     Some(format!("REDISCLI_AUTH=\"$STINT_KEY\" redis-cli -h {host} -p {port}{tls} INCR {name}"))
 }
 
-fn clients(url: &str, name: &NamespaceName) -> [(&'static str, String); 5] {
+/// Reserved IDs would come out of order, so the clients of an ordered namespace request each ID on demand.
+fn clients(url: &str, name: &NamespaceName, is_ordered: bool) -> [(&'static str, String); 5] {
+    let choose = |on_demand, reserving| if is_ordered { on_demand } else { reserving };
     [
         (
             "Python",
             format!(
                 "import os\nfrom stint_ids import Ids\n\n\
-                 ids = Ids([\"{url}\"], os.environ[\"STINT_KEY\"], \"{name}\")\nprint(ids.next())"
+                 ids = Ids([\"{url}\"], os.environ[\"STINT_KEY\"], \"{name}\"{})\nprint(ids.next())",
+                choose(", on_demand=True", "")
             ),
         ),
         (
             "Java",
             format!(
-                "var ids = new stint.Ids(java.util.List.of(\"{url}\"), System.getenv(\"STINT_KEY\"), \"{name}\");\n\
-                 long id = ids.next();"
+                "var ids = new stint.Ids(java.util.List.of(\"{url}\"), System.getenv(\"STINT_KEY\"), \"{name}\"{});\n\
+                 long id = ids.next();",
+                choose(", true", "")
             ),
         ),
         (
             "Go",
             format!(
                 "servers := []string{{\"{url}\"}}\n\
-                 ids := stint.New(stint.Config{{Servers: servers, Key: os.Getenv(\"STINT_KEY\"), Namespace: \"{name}\"}})\n\
-                 id, err := ids.Next(ctx)"
+                 config := stint.Config{{Servers: servers, Key: os.Getenv(\"STINT_KEY\"), Namespace: \"{name}\"}}\n\
+                 {}\nid, err := ids.Next(ctx)",
+                choose("ids, err := stint.NewOnDemand(config, \"\")", "ids := stint.New(config)")
             ),
         ),
         (
             "JavaScript",
             format!(
                 "import {{ Ids }} from 'stint-ids';\n\n\
-                 const ids = new Ids(['{url}'], process.env.STINT_KEY, '{name}', {{ bigint: true }});\n\
-                 const id = await ids.next();"
+                 const ids = new Ids(['{url}'], process.env.STINT_KEY, '{name}', {{ bigint: true{} }});\n\
+                 const id = await ids.next();",
+                choose(", onDemand: true", "")
             ),
         ),
         (
             "Rust",
             format!(
-                "let ids = stint_ids::Ids::new([\"{url}\"], std::env::var(\"STINT_KEY\")?, \"{name}\")?;\n\
-                 let id = ids.next()?;"
+                "let ids = stint_ids::Ids::{}([\"{url}\"], std::env::var(\"STINT_KEY\")?, \"{name}\"){}?;\n\
+                 let id = ids.next()?;",
+                choose("builder", "new"),
+                choose("\n    .on_demand(true)\n    .build()", "")
             ),
         ),
     ]

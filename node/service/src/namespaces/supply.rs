@@ -8,8 +8,8 @@ use stint_model::ports::coordination::NamespaceReport;
 
 use super::Rest;
 
-/// A rate is measured over at least this time. Otherwise, one large request would look like a high rate.
-const MIN_SPAN_MS: u64 = 3_600_000;
+/// A shorter time gives no rate, because a single request would decide it.
+const MIN_SPAN_MS: u64 = 60_000;
 const DAY_MS: u128 = 24 * 3_600_000;
 
 /// Whether the IDs of a namespace rise in the order of the requests.
@@ -43,8 +43,9 @@ pub struct Supply {
     pub order: Order,
     /// How many IDs nodes have received.
     pub granted: u64,
-    /// The lowest ID that can still be granted. For `links` and scrambled namespaces, this is a counter.
-    pub floor: u64,
+    /// A number above all granted IDs, or counters for `links` and scrambled namespaces. `None` if nobody can know: the
+    /// namespace is paused, or the leader hasn't answered.
+    pub bound: Option<u64>,
     /// How many IDs nodes can receive in total. `None` means no limit.
     pub quota: Option<u64>,
     /// How much of the namespace's range or quota is used, in percent.
@@ -70,9 +71,9 @@ impl Supply {
 
     /// Computes how many IDs a namespace has left, and how long they last at the rate of its `recent` grants.
     pub(super) fn new(report: NamespaceReport, recent: Option<RecentGrants>, now_ms: u64) -> Self {
-        let rate = recent.filter(|recent| recent.ids > 0).map(|recent| {
-            let span_ms = now_ms.saturating_sub(recent.since_ms).max(MIN_SPAN_MS);
-            (u128::from(recent.ids), u128::from(span_ms))
+        let rate = recent.filter(|recent| recent.ids > 0).and_then(|recent| {
+            let span_ms = now_ms.saturating_sub(recent.since_ms);
+            (span_ms >= MIN_SPAN_MS).then_some((u128::from(recent.ids), u128::from(span_ms)))
         });
         let Rest { floor, left, used_ratio } = Rest::of(&report, now_ms);
         let lasts = rate.map(|(ids, span_ms)| Duration::from_millis(clamp(u128::from(left) * span_ms / ids)));
@@ -80,7 +81,7 @@ impl Supply {
         Self {
             order: Order::of(&report),
             granted: report.status.totals.granted,
-            floor,
+            bound: (!report.paused).then_some(floor),
             name: report.status.name,
             shape: report.shape,
             pattern: report.pattern,
@@ -132,9 +133,10 @@ mod tests {
     }
 
     #[test]
-    fn one_large_request_counts_for_an_hour() {
+    fn a_young_namespace_has_its_real_rate_after_a_minute() {
         let recent = Some(RecentGrants { ids: 1_000, since_ms: 0 });
-        assert_eq!(Supply::new(status(None, 1_000), recent, 1).per_day, Some(24_000));
+        assert_eq!(Supply::new(status(None, 1_000), recent, 59_000).per_day, None);
+        assert_eq!(Supply::new(status(None, 1_000), recent, 120_000).per_day, Some(720_000));
     }
 
     #[test]

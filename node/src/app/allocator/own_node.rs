@@ -7,16 +7,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use stint_allocator::member::AllocatorMember;
 use stint_allocator::transport::Tls;
 use stint_config::Config;
-use stint_model::ports::coordination::Availability;
+use stint_model::ports::coordination::Availability as _;
 use stint_service::health::{Component, Condition};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 
 use crate::app::coordination::client_with;
 use crate::app::frontend::Ports;
-use crate::app::serve::start_ids_only;
+use crate::app::serve::{label, start_ids_only};
 use crate::app::{Runtime, ServeNode};
 
 /// How often a member that has just started is asked whether it works.
@@ -28,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// early. After that, the node may continue with reserved IDs, or with the other members.
 #[derive(Debug)]
 struct OwnMember {
-    member: Arc<dyn Availability>,
+    member: Arc<AllocatorMember>,
     has_worked: AtomicBool,
 }
 
@@ -53,7 +54,7 @@ impl Component for OwnMember {
 pub(super) fn start_own_node(
     config: &Config,
     ports: Ports,
-    member: Arc<dyn Availability>,
+    member: Arc<AllocatorMember>,
     tls: Option<Tls>,
     registry: Registry,
     background: &Tasks,
@@ -61,8 +62,10 @@ pub(super) fn start_own_node(
 ) -> anyhow::Result<ServeNode> {
     let own = Arc::new(OwnMember { member, has_worked: AtomicBool::new(false) });
     let watched = Arc::clone(&own);
+    let label = label(&ports);
     // Polls until the member is healthy, so that `has_worked` is set even if nobody requests `/readyz`.
     background.start_endless("member watch", async move {
+        watched.member.joined().await.use_label(label);
         while watched.condition() != Condition::Healthy {
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -81,6 +81,13 @@ impl Traffic {
         self.clock.lock().read(Instant::now())
     }
 
+    /// Whether no ID has come twice, and no ordered one out of order.
+    pub(super) fn was_correct(&self) -> bool {
+        let normal = self.normal.lock();
+        let ordered = self.ordered.lock();
+        normal.twice + ordered.twice + ordered.out_of_order == 0
+    }
+
     /// The results so far, in less than 80 characters.
     pub(super) fn summary(&self) -> String {
         let (normal, ordered, now) = (self.normal.lock(), self.ordered.lock(), self.now());
@@ -121,6 +128,21 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_repeated_id_or_an_ordered_one_out_of_order_fails_the_demo() {
+        for (normal, ordered, is_correct) in [([2, 1], [1, 2], true), ([1, 1], [1, 2], false), ([1, 2], [2, 1], false)]
+        {
+            let traffic = Traffic::default();
+            for (mut tally, ids) in [(traffic.normal.lock(), normal), (traffic.ordered.lock(), ordered)] {
+                for id in ids {
+                    let before = tally.begin(Duration::ZERO);
+                    tally.add(before, id, Duration::ZERO);
+                }
+            }
+            assert_eq!(traffic.was_correct(), is_correct, "{normal:?} {ordered:?}");
+        }
+    }
 
     #[test]
     fn repeats_and_a_wrong_order_are_counted_but_not_overlapping_requests() {

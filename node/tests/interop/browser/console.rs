@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use crate::chromium::Chromium;
+use crate::support::draw;
 use crate::support::trio::{KEY, Trio};
 
 #[tokio::test]
@@ -60,4 +61,45 @@ async fn an_admin_sees_the_blocks_of_all_members_and_a_failover_without_reloadin
     members[own].signal("KILL").await;
     browser.sees("No answer. What you see is from").await;
     assert_eq!(browser.end(&["/parcels"]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_killed_leader_shows_in_its_lane_and_a_dead_cluster_is_not_called_well() {
+    let trio = Trio::new();
+    let members = trio.start_all().await;
+    for index in 0..3 {
+        draw(&trio.client(index), 1).await;
+    }
+    let leader = trio.leader(0).await.unwrap();
+    let own = (leader + 1) % 3;
+    let browser = Chromium::start(&format!("http://{}", trio.http[own])).await;
+    browser.open("/").await;
+    browser.sign_in(KEY).await;
+    browser.press("orders").await;
+    let lane = |member: &str, state| {
+        format!("//*[@class='lanes']//p[contains(strong, 'Member{member}')][contains(., '{state}')]")
+    };
+    browser.find(&lane("", "leader")).await;
+    browser.run("window.isSamePage = true", &[]).await;
+    members[leader].signal("KILL").await;
+    browser.find(&lane(&format!(" {}", leader + 1), "no answer")).await;
+    browser.find(&lane("", "leader")).await;
+    assert_eq!(browser.run("return window.isSamePage", &[]).await, true);
+
+    // An answer that is no page of Stint, like a proxy's error.
+    browser.run("document.querySelector('[data-inline]').action = '/api/v1/nothing'", &[]).await;
+    browser.press("Get IDs").await;
+    browser.sees("The server answered with the status 40").await;
+    assert_eq!(browser.run("return window.isSamePage", &[]).await, true);
+
+    let restarted = trio.start(leader, &["--serve-ids"]).await;
+    browser.press("Cluster").await;
+    for text in ["All is well", "has led since", concat!("version ", env!("CARGO_PKG_VERSION"))] {
+        browser.sees(text).await;
+    }
+    members[own].signal("KILL").await;
+    drop((members, restarted));
+    browser.sees("the cluster’s state is unknown").await;
+    assert_eq!(browser.run("return /All is well|Works/.test(document.body.innerText)", &[]).await, false);
+    browser.end(&[]).await;
 }

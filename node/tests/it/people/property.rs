@@ -238,7 +238,8 @@ impl World {
 
 #[tokio::test]
 async fn nobody_can_do_more_than_the_page_people_shows() {
-    let node = TestNode::start().await;
+    // This signs in again and again as people who may not exist. Behind a proxy that names no client, that has no limit.
+    let node = TestNode::start_with(&[("http.trusted_proxies", "127.0.0.1")]).await;
     let mut teams = Vec::new();
     for name in TEAMS {
         let browser = Browser::in_new_team(&node.client(), &node.key, name).await;

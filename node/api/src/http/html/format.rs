@@ -30,6 +30,12 @@ pub fn rounded(count: u64) -> String {
     if whole >= 10 || tenth == 0 { format!("{} {name}", number(whole)) } else { format!("{whole}.{tenth} {name}") }
 }
 
+/// Undoes [`number`], so that a field accepts what the pages print. Other text, such as `1,5`, stays as it is.
+pub fn without_separators(text: &str) -> String {
+    let digits = text.replace(',', "");
+    if digits.parse().is_ok_and(|value| number(value) == text) { digits } else { text.to_owned() }
+}
+
 /// A rounded time span, such as `28 hours` or `3 days`.
 pub fn span(span: Duration) -> String {
     const UNITS: [(u64, &str); 4] = [(365 * 86_400, "years"), (86_400, "days"), (3_600, "hours"), (60, "minutes")];

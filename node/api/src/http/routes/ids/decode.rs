@@ -90,7 +90,7 @@ struct IdForms {
 /// - `unused`: its node stopped without issuing it, and it will never be issued
 /// - `lost`: its node was lost, and the ID was issued or never will be
 /// - `forgotten`: it was granted or skipped long ago, and the details are no longer on record
-/// - `unknown`: the namespace is paused after a restore, and the ID may have been issued after the backup
+/// - `unknown`: it may have been issued: the namespace is paused after a restore, or no leader confirms that it is free
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 enum IdStatus {
@@ -104,7 +104,7 @@ enum IdStatus {
     Lost,
     /// It was granted or skipped long ago. The details are no longer on record.
     Forgotten,
-    /// It may have been issued after the backup that was restored.
+    /// It may have been issued after a restored backup, or without the answering allocator's knowledge.
     Unknown,
 }
 
@@ -121,8 +121,8 @@ pub(super) struct GrantBody {
     label: String,
     /// When it was granted, RFC 3339.
     granted_at: String,
-    /// The state of the block.
-    #[schema(inline)] // In Go, the constants of a named enum would collide with those of `IdStatus`.
+    // In Go, a named enum's constants would collide with those of `IdStatus`. A doc comment would make this an object.
+    #[schema(inline)]
     fate: Fate,
     /// For a returned block: how many of its IDs were issued. They are the lowest ones.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -167,7 +167,7 @@ impl DecodedIdResponse {
         let body = Self { id, namespace, code, counter, status: None, grant: None, before: None, snowflake: None };
         match decoded.trace {
             Trace::NotIssued => Self { status: Some(IdStatus::NotIssued), ..body },
-            Trace::Unknown => Self { status: Some(IdStatus::Unknown), ..body },
+            Trace::Unknown | Trace::Unconfirmed => Self { status: Some(IdStatus::Unknown), ..body },
             Trace::Granted { grant, run, state } => {
                 let status = match state {
                     IdState::Granted => IdStatus::Granted,

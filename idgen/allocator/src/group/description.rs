@@ -1,0 +1,46 @@
+//! What people want to know about the members: their versions, their nodes' labels, and since when the leader leads.
+//! No decision depends on it.
+
+use std::sync::OnceLock;
+
+use parking_lot::Mutex;
+
+use super::Group;
+use crate::ports::coordination::Condition;
+
+#[derive(Debug, Default)]
+pub(super) struct Description {
+    label: OnceLock<String>,
+    /// The last term in which this member has led, and when it first noticed that, in Unix milliseconds.
+    leadership: Mutex<Option<(u64, u64)>>,
+}
+
+impl Group {
+    /// Says that the node with this label in the records of grants runs in this member's process.
+    pub fn use_label(&self, label: String) {
+        self.description.label.get_or_init(|| label);
+    }
+
+    pub(crate) fn label(&self) -> Option<String> {
+        self.description.label.get().cloned()
+    }
+
+    /// If this member leads, returns the time of the first call in its term.
+    pub(super) fn note_leadership(&self) -> Option<u64> {
+        let term = self.leading()?;
+        let mut leadership = self.description.leadership.lock();
+        leadership.take_if(|(noted, _)| *noted != term);
+        let (_, since_ms) = leadership.get_or_insert_with(|| (term, self.clock.unix_ms()));
+        Some(*since_ms)
+    }
+
+    pub(super) fn describe_members(&self, condition: &mut Condition) {
+        let own = (self.identity.node_id, Some(env!("CARGO_PKG_VERSION").to_owned()), self.label());
+        let others = self.survey.last_answers().into_iter().map(|hello| (hello.node_id, hello.version, hello.label));
+        for (member, version, label) in others.chain([own]) {
+            condition.versions.extend(version.map(|version| (member, version)));
+            condition.labels.extend(label.map(|label| (member, label)));
+        }
+        condition.leads_since_ms = self.note_leadership();
+    }
+}
