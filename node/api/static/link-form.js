@@ -1,24 +1,89 @@
 // Optional enhancements of the form of a link.
 //
 //   <form data-unsaved="question">   while it has edits, asks before the page is left or another form is sent
+//                                    It is sent from here, so that it stays if no page of Stint comes back.
 //   <form data-edited>               has such edits from the start, because the server has refused them
 //   <input id="tags" list="name">    suggests the list's tags after each comma too
 
-const linkForm = document.querySelector("form[data-unsaved]");
-if (linkForm instanceof HTMLFormElement) {
-  const values = () => JSON.stringify([...new FormData(linkForm)]);
-  let saved = linkForm.hasAttribute("data-edited") ? "" : values();
-  document.addEventListener("submit", (event) => {
-    if (values() !== saved && event.target !== linkForm && !confirm(linkForm.dataset.unsaved)) event.preventDefault();
-    else saved = values();
-  });
-  addEventListener("beforeunload", (event) => {
-    if (values() !== saved) event.preventDefault();
-  });
+/** Longer than Stint and its proxy wait. */
+const TIMEOUT_MS = 90_000;
+
+/** The form's values when nothing was left to save. */
+let saved = "";
+
+/** @returns {HTMLFormElement | null} */
+const linkForm = () => document.querySelector("form[data-unsaved]");
+const values = () => JSON.stringify([...new FormData(linkForm() ?? undefined)]);
+
+/** Prepares the form of a new page, or of an answer. */
+function begin() {
+  saved = linkForm()?.hasAttribute("data-edited") ? "" : values();
+  suggestTags();
 }
 
-const tagField = document.getElementById("tags");
-if (tagField instanceof HTMLInputElement && tagField.list) {
+/**
+ * @param {HTMLFormElement} form
+ * @param {HTMLElement | null} submitter
+ */
+async function send(form, submitter) {
+  const body = new URLSearchParams([...new FormData(form, submitter)].map(([name, value]) => [name, `${value}`]));
+  form.setAttribute("aria-busy", "true");
+  // The fragment says "Saved" about the last save. This also lets "Back" load a page that has answered a POST.
+  document.getElementById("done")?.remove();
+  history.replaceState(null, "", location.pathname + location.search);
+  // Only the page knows the address with its version, under which that module is loaded already.
+  const shared = document.querySelector("script[src*='/static/stint.js']")?.getAttribute("src") ?? "";
+  const { chooseZone, pageOf, showFailure } = await import(shared);
+  try {
+    // With this header, Stint names the next page instead of redirecting, because `fetch` would drop its fragment.
+    const headers = { Accept: "text/html", "Stint-Script": "1" };
+    const response = await fetch(form.action, { method: "POST", body, headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const next = response.redirected ? response.url : response.status === 204 && response.headers.get("Location");
+    if (next) return leaveFor(new URL(next, location.href));
+    const page = await pageOf(response);
+    if (response.status >= 500 && !page.querySelector("[data-unsaved]")) throw new Error("", { cause: response.status });
+    show(page, form.action);
+    chooseZone();
+    begin();
+  } catch (error) {
+    form.removeAttribute("aria-busy");
+    showFailure(form, error);
+  }
+}
+
+/** @param {URL} next */
+function leaveFor(next) {
+  saved = values();
+  // If only the fragment differed, the browser wouldn't load the page.
+  const here = location.href;
+  if (next.href.startsWith(`${here}#`)) history.replaceState(null, "", here + (location.search ? "&" : "?"));
+  location.assign(next);
+}
+
+/**
+ * Shows Stint's answer, such as the form with an error, in place of this page.
+ *
+ * @param {Document} page
+ * @param {string} action where the form was sent
+ */
+function show(page, action) {
+  // After a session has ended, such a form holds what was typed.
+  for (const held of page.querySelectorAll("main form[method=post]:not([action])")) {
+    held.setAttribute("action", action);
+    held.setAttribute("data-unsaved", "The link isn’t saved yet. Go on without it?");
+    held.setAttribute("data-edited", "");
+  }
+  document.title = page.title;
+  document.body.className = page.body.className;
+  document.body.replaceChildren(...page.body.childNodes, ...document.querySelectorAll("body > [role=status]"));
+  scrollTo(0, 0);
+  const first = document.querySelector("[aria-invalid=true]") ?? document.querySelector("[autofocus]");
+  if (first instanceof HTMLElement) first.focus();
+}
+
+function suggestTags() {
+  const tagField = document.getElementById("tags");
+  if (!(tagField instanceof HTMLInputElement && tagField.list)) return;
   const list = tagField.list;
   const known = [...list.options].map((option) => option.value);
   let finished = "";
@@ -33,3 +98,21 @@ if (tagField instanceof HTMLInputElement && tagField.list) {
   tagField.addEventListener("input", suggest);
   suggest();
 }
+
+document.addEventListener("submit", (event) => {
+  const form = linkForm();
+  if (form && event.target === form) {
+    event.preventDefault();
+    if (!form.hasAttribute("aria-busy")) send(form, event.submitter);
+  } else if (values() === saved || confirm(form?.dataset.unsaved)) {
+    saved = values();
+  } else {
+    event.preventDefault();
+  }
+});
+addEventListener("beforeunload", (event) => {
+  if (values() !== saved) event.preventDefault();
+});
+// "Back" shows this page as it was left.
+addEventListener("pagehide", () => linkForm()?.removeAttribute("aria-busy"));
+begin();

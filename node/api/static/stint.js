@@ -25,7 +25,7 @@ const cookiePath = document.querySelector("[data-zone-cookie]")?.dataset.zoneCoo
 // After a cookie was written, Chromium no longer keeps earlier pages for its Back button.
 const isZoneKnown = document.cookie.split("; ").includes(`stint_zone=${zone}`);
 if (zone && cookiePath && !isZoneKnown) document.cookie = `stint_zone=${zone}; Path=${cookiePath}; Max-Age=2592000; SameSite=Lax`;
-const chooseZone = () => {
+export const chooseZone = () => {
   const list = document.querySelector("[data-own-zone]");
   if (zone && list && list.value !== zone) list.add(new Option(zone, zone, true, true), 0);
 };
@@ -38,13 +38,17 @@ const load = async (address, options) => {
     location.assign(response.url);
     return new Promise(() => {});
   }
+  return pageOf(response);
+};
+
+export const pageOf = async (response) => {
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
   if (!page.querySelector("script[src*='/static/stint.js']")) throw new Error("not Stint's page", { cause: response.status });
   return page;
 };
 
 // Stint may have done what the form asked for, so only the person can decide to send it again.
-const showFailure = (form, error) => {
+export const showFailure = (form, error) => {
   form.inert = false;
   form.querySelector("[data-failure]")?.remove();
   const failure = Object.assign(document.createElement("p"), { className: "state bad", role: "alert", tabIndex: -1 });
@@ -123,6 +127,16 @@ document.addEventListener("change", ({ target }) => {
   }
   const all = [...(target.form?.elements ?? [])].find((box) => box.dataset.tick === target.name);
   if (all && !target.checked) all.checked = false;
+});
+
+// WebKit keeps pages for its Back button, even after signing out.
+let hasEdits = false;
+document.addEventListener("input", () => (hasEdits = true));
+addEventListener("pageshow", async ({ persisted }) => {
+  const signOut = document.querySelector("form[action$='/logout']");
+  if (!persisted || !signOut) return;
+  const answer = await fetch(new URL("ui/ids", signOut.action), { method: "HEAD", redirect: "manual" }).catch(() => null);
+  if (answer?.type === "opaqueredirect" && !hasEdits) location.reload();
 });
 
 // Changes only what differs, so that the focus, selected text and open <details> stay.

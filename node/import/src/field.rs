@@ -281,8 +281,15 @@ pub(crate) fn plain(name: &str) -> String {
 /// The field that the user has chosen for the column `name`, which is one of these `headings`. A choice that is exactly
 /// one heading applies to no other, so `URL (live)` doesn't mean `URL (staging)`. The last choice wins.
 pub(crate) fn chosen_among(choices: &[(String, Field)], name: &str, headings: &[String]) -> Option<Field> {
-    let applies = |chosen: &String| chosen == name || plain(chosen) == plain(name) && !headings.contains(chosen);
+    let means_it =
+        |chosen: &str| plain(chosen) == plain(name) || by_number(chosen, headings).is_some_and(|it| it == name);
+    let applies = |chosen: &String| chosen == name || means_it(chosen) && !headings.contains(chosen);
     choices.iter().rfind(|(chosen, _)| applies(chosen)).map(|(_, field)| *field)
+}
+
+/// The column that a choice such as `2` means, counted from 1.
+pub(crate) fn by_number<'a, T>(chosen: &str, columns: &'a [T]) -> Option<&'a T> {
+    columns.get(chosen.parse::<usize>().ok()?.checked_sub(1)?)
 }
 
 /// Like [`chosen_among`], without regard to other columns.

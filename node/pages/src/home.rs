@@ -8,6 +8,7 @@ use askama::Template;
 use axum::Router;
 use axum::extract::{FromRequestParts, OptionalFromRequestParts, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
@@ -32,9 +33,12 @@ use stint_model::ports::entropy::random_128;
 use super::link_form::{Editor, LinkForm};
 use super::qr::ShortLink;
 use super::{domain_choice, links};
+use crate::scripted::name_next_page;
 
 pub(super) fn routes() -> Router<Arc<Api>> {
-    Router::new().route("/", get(show).post(shorten)).route("/ui/new", get(show_form).post(shorten))
+    Router::new()
+        .route("/", get(show).post(shorten))
+        .route("/ui/new", get(show_form).post(shorten).layer(from_fn(name_next_page)))
 }
 
 #[derive(Template)]

@@ -25,6 +25,7 @@ mod people;
 mod pools;
 mod qr;
 mod report;
+mod scripted;
 mod sharing;
 mod sso;
 mod statistics;

@@ -8,6 +8,7 @@ use askama::Template;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::de::IgnoredAny;
@@ -33,6 +34,7 @@ use super::bin;
 use super::qr::{Look, ShortLink, file_name, inactive_reason};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
+use crate::scripted::name_next_page;
 
 /// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired
 /// session redirects back to that path.
@@ -40,7 +42,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/links/{code}", get(show).post(settings::save))
         .route("/ui/links/{code}/reset", get(show).post(reset))
-        .route("/ui/links/{code}/settings", get(settings::show).post(settings::save))
+        .route("/ui/links/{code}/settings", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
         .route("/ui/links/{code}/owner", get(settings::show).post(settings::hand_over))
         .route("/ui/links/{code}/color", get(settings::show).post(settings::choose_color))
 }

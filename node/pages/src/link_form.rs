@@ -4,6 +4,7 @@
 mod campaign;
 mod editor;
 mod rules;
+mod schedule;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -73,6 +74,9 @@ pub(super) struct LinkForm {
     pub(super) rule_countries: Vec<String>,
     pub(super) rule_from: Vec<String>,
     pub(super) rule_until: Vec<String>,
+    /// The same times as people see and edit them: in `zone`, and without seconds. Earlier releases don't send them.
+    pub(super) rule_local_from: Vec<String>,
+    pub(super) rule_local_until: Vec<String>,
     /// Not empty if the rules' targets are saved as typed, without adding the link's UTM parameters.
     pub(super) rules_as_typed: String,
     /// Not empty if the form was submitted only to show more fields, and the link must not be saved.
@@ -192,6 +196,8 @@ impl LinkForm {
             rule_countries: _,
             rule_from: _,
             rule_until: _,
+            rule_local_from: _,
+            rule_local_until: _,
             rules_as_typed: _,
         } = self;
         let mut values = vec![
@@ -327,6 +333,7 @@ impl LinkForm {
 
     fn change_with_target(&self, target: String, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
         self.check_rows(before)?;
+        self.check_schedule(before, zone)?;
         if !self.password_again.is_empty() && given(&self.password).is_none() {
             return Err(wrong("password", "enter the password again"));
         }

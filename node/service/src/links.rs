@@ -95,6 +95,8 @@ pub enum LinkError {
          or remove the name to make a new one"
     )]
     RowWithoutShortUrl(Alias),
+    #[error("`{0}` and `{1}` are different links; give each a row of its own")]
+    RowOfTwoLinks(Alias, Alias),
     #[error("`{name}` leads to the link `{other}`, because case is ignored; to change it, write its name exactly")]
     OtherCase { name: Alias, other: Alias },
     #[error(transparent)]

@@ -8,6 +8,7 @@ mod link_campaigns;
 mod link_form;
 mod marketing;
 mod mistakes;
+mod nothing_lost;
 mod people;
 mod quick_work;
 mod reports;

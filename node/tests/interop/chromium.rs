@@ -73,6 +73,10 @@ impl Chromium {
         // The driver doesn't scroll to an element that is on the screen, but under a bar of buttons.
         self.run("arguments[0].scrollIntoView({ block: 'nearest' })", std::slice::from_ref(&element)).await;
         self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
+        // The driver waits for a form that the browser sends, but not for one that a script sends.
+        let script = json!({ "script": "return !!document.querySelector('[data-unsaved][aria-busy]')", "args": [] });
+        let is_sent = || async { self.session.post("/execute/sync", &script).await.json()["value"] == false };
+        eventually("the form's answer", is_sent).await;
     }
 
     /// Replaces the text in the field with this label.

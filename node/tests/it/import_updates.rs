@@ -1,5 +1,6 @@
 //! `stint links import --update` corrects the team's links, and doesn't remove their protection by accident.
 
+mod rows;
 mod saved_table;
 
 use serde_json::json;

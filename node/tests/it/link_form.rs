@@ -18,7 +18,7 @@ async fn a_form_that_is_sent_twice_makes_one_link_and_errors_use_its_words() {
         ("alias", "taken", "“taken” belongs to another link, or belonged to a deleted one; choose another name."),
         ("expires_at", "2020-01-01", "This time has passed; choose a later one."),
         ("expires_time", "10:00", "Choose a day too, or remove the time."),
-        ("rule_url", "https://example.com/x", "Choose a device, a language or a country."),
+        ("rule_url", "https://example.com/x", "Choose a device, a language, a country or a time."),
     ] {
         let page = browser.submit("/ui/new", &[("url", "https://example.com/other"), (field, value)]).await;
         assert!(page.text().contains(advice) && page.text().contains(value), "{}", page.text());

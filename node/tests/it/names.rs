@@ -27,7 +27,8 @@ async fn punctuation_after_a_link_is_ignored() {
     node.client().create(&named("spring-sale", URL)).await;
     node.client().create(&named("spring-sale-", OTHER)).await;
     for name in ["spring-sale", generated["code"].as_str().unwrap()] {
-        for end in [".", ")", ",", "%20", ").", "/.", "!", "%E3%80%82", "%C2%A0"] {
+        let right_to_left = ["%D8%8C", "%D8%9F", "%E2%80%8E", "%E2%80%8F", "%E2%80%AC", "%E2%81%A0", "%E2%81%A9%D8%9B"];
+        for end in [".", ")", ",", "%20", ").", "/.", "!", "%E3%80%82", "%C2%A0"].into_iter().chain(right_to_left) {
             assert_eq!(node.visitor().location(&format!("{name}{end}")).await, URL);
         }
     }

@@ -17,7 +17,7 @@ use super::sql::{Dump, Values, is_dump};
 use super::text;
 use super::text::{Charset, Opened, first_line};
 use super::xlsx;
-use crate::field::plain;
+use crate::field::{by_number, plain};
 use crate::hint::{Hint, Message};
 use crate::refusal::{MAX_ROW, ReadError, Refusal, Remedy};
 
@@ -221,7 +221,8 @@ fn detect(head: &[u8]) -> Result<Format, ReadError> {
 
 /// Refuses a choice for a column that doesn't exist.
 fn check_choices(names: &[String], settings: &Settings) -> Result<(), ReadError> {
-    match settings.columns.iter().find(|(chosen, _)| names.iter().all(|name| plain(name) != plain(chosen))) {
+    let exists = |chosen: &str| by_number(chosen, names).is_some() || names.iter().any(|it| plain(it) == plain(chosen));
+    match settings.columns.iter().find(|(chosen, _)| !exists(chosen)) {
         Some((chosen, _)) => {
             Err(ReadError::unreadable(format!("the table has no column \"{chosen}\", only: {}", names.join(", "))))
         }

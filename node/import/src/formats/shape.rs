@@ -7,14 +7,14 @@ use std::io;
 
 use stint_model::domain::hosts::is_shortener;
 
-use super::header::Header;
+use super::header::{Header, column_names};
 use super::lines::{Line, LineReader};
 use super::settings::{Format, Settings};
 use super::spaced::{Spaced, is_redirect, may_have_name, pair, web_server};
 use super::table::{DELIMITERS, Table, cells};
 use super::text::{Charset, is_comment};
 use crate::address::{host_and_path, host_in, is_one_url, likely_target};
-use crate::field::{Field, chosen};
+use crate::field::{Field, by_number, chosen};
 use crate::hint::Hint;
 use crate::refusal::{ReadError, Refusal, Remedy, Stop, quote};
 
@@ -88,7 +88,15 @@ impl Shape {
         }
         let rows = sample.iter().filter(|(_, text)| !text.trim_start().starts_with('#'));
         let rows: Vec<Sampled<'_>> = rows.map(|(line, text)| (line.number, &**text)).collect();
-        let shape = found.map_or_else(|| without_names(&rows, is_table, &numbered, settings), Ok);
+        let found = found.or_else(|| with_numbered_target(&rows, &numbered, settings));
+        let mut shape = found.map_or_else(|| without_names(&rows, is_table, &numbered, settings), Ok);
+        if let Ok(Self::Table(_, below_title)) = &mut shape
+            && let Some(header) = *below_title
+        {
+            let has_title = sample.iter().any(|(line, _)| line.number < header);
+            *below_title = has_title.then_some(header);
+            sample.retain(|(line, _)| line.number > header);
+        }
         lines.put_back(sample.into_iter().map(|(line, _)| line));
         let unit = if format == Format::Xlsx { "row" } else { "line" };
         shape.map_err(|(line, refusal)| ReadError::Unclear(Box::new(Stop { place: format!("{unit} {line}"), refusal })))
@@ -166,6 +174,41 @@ fn is_hint(line: &str) -> bool {
     line.starts_with("sep=")
 }
 
+/// The table whose column of targets the user has chosen by its number. If words stand above the first target, their
+/// row is the header.
+fn with_numbered_target(rows: &[Sampled<'_>], numbered: &[(String, Field)], settings: &Settings) -> Option<Shape> {
+    let (number, _) = numbered.iter().rfind(|(_, field)| *field == Field::Url)?;
+    let target = |row: &str| by_number(number, &cells(row, widest_delimiter(row))).map(|cell| cell.trim().to_owned());
+    let is_address = |cell: String| !cell.contains(' ') && cell.contains(['/', '.']);
+    let is_link = |row: &str| row.contains("://") || row.starts_with('/') || target(row).is_some_and(is_address);
+    let (above, links) = rows.split_at(rows.iter().position(|(_, row)| is_link(row)).unwrap_or(0));
+    let (_, first) = links.first()?;
+    let delimiter =
+        if cells(first, widest_delimiter(first)).len() == 1 && number != "1" { b' ' } else { widest_delimiter(first) };
+    // A row with digits is more likely a link. As such, it is refused instead of lost.
+    let has_headings = |row: &str| {
+        !is_hint(row)
+            && !row.contains(char::is_numeric)
+            && target(row).is_some_and(|cell| cell.contains(char::is_alphabetic))
+    };
+    let header = above.iter().find(|(_, row)| has_headings(row));
+    let headings = match header {
+        Some((_, row)) => cells(row, delimiter),
+        None => vec![Cow::from(""); cells(first, delimiter).len()],
+    };
+    Some(Shape::Table(
+        Table { delimiter, header: Header::new(&headings, &settings.columns) },
+        header.map(|(line, _)| *line),
+    ))
+}
+
+/// Whether `row` has text in a column in which `first` has a URL.
+fn is_filled_above_url(row: &str, first: &str) -> bool {
+    let delimiter = widest_delimiter(first);
+    let mut pairs = cells(row, delimiter).into_iter().zip(cells(first, delimiter));
+    pairs.any(|(above, cell)| cell.contains("://") && !above.trim().is_empty())
+}
+
 /// The format of rows without a known header row.
 fn without_names(
     rows: &[Sampled<'_>],
@@ -178,16 +221,19 @@ fn without_names(
     }
     let (above, rows) = rows.split_at(rows.iter().position(|(_, row)| row.contains("://")).unwrap_or(rows.len()));
     let has_headings = |(_, row): &&Sampled<'_>| is_table || row.contains(is_delimiter);
-    let header = if rows.is_empty() { above.iter().find(has_headings) } else { above.iter().rfind(has_headings) };
+    let header = match rows.first() {
+        None => above.iter().find(has_headings),
+        // The first rows below the header may lack their targets.
+        Some((_, first)) => above
+            .iter()
+            .filter(has_headings)
+            .rfind(|(_, row)| is_filled_above_url(row, first))
+            .or_else(|| above.iter().rfind(has_headings)),
+    };
     if let Some((line, header)) = header {
         return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row), settings)));
     }
-    let Some((line, first)) = rows.first() else { return Ok(Shape::Urls { named: false }) };
-    if numbered.iter().any(|(_, field)| *field == Field::Url) {
-        let delimiter = widest_delimiter(first);
-        let header = Header::new(&vec![""; cells(first, delimiter).len()], numbered);
-        return Ok(Shape::Table(Table { delimiter, header }, None));
-    }
+    let Some((line, _)) = rows.first() else { return Ok(Shape::Urls { named: false }) };
     let has_cells =
         |row: &str| row.starts_with('"') || holds_two_urls(row) || row.contains(is_delimiter) && !is_one_url(row);
     let is_table = is_table || rows.iter().any(|(_, row)| has_cells(row));
@@ -245,8 +291,12 @@ fn widest_delimiter(row: &str) -> u8 {
 /// The refusal for a header row without a known target column. `first`, the next row, is used to suggest one.
 fn unknown_header(header: &str, first: &str, settings: &Settings) -> Refusal {
     let delimiter = widest_delimiter(header);
-    let names = cells(header, delimiter);
-    let is_target = |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| {
+    if header.starts_with('/') {
+        return Refusal::invalid("these look like paths without a header row: add one, such as alias,url")
+            .with(Remedy::Numbers(Vec::new()));
+    }
+    let names = column_names(&cells(header, delimiter));
+    let is_target = |(name, cell): &(&String, Cow<'_, str>)| {
         may_be_target(cell.trim(), settings) && chosen(&settings.columns, name).or_else(|| Field::named(name)).is_none()
     };
     let guess =

@@ -68,7 +68,15 @@ impl Converter {
         let mut draft = Draft::default();
         let placed = self.names.read(mapping, cells, &self.options, &mut draft.notes);
         let is_own = |url: &str| url.parse().is_ok_and(|url| self.options.domains.name_in(&url).is_some());
-        self.survey.examine(line, mapping, cells, placed.as_ref().ok().map(Placed::names).as_ref(), &is_own);
+        let is_other_link = |url: &str| placed.as_ref().is_ok_and(|it| it.lacks_own_url(url, &self.options.domains));
+        self.survey.examine(
+            line,
+            mapping,
+            cells,
+            placed.as_ref().ok().map(Placed::names).as_ref(),
+            &is_own,
+            &is_other_link,
+        );
         let is_uncalculated =
             |(column, cell): &(&Column, &Cow<'_, str>)| column.field != Field::Ignore && *cell == UNCALCULATED;
         if let Some((column, _)) = mapping.columns.iter().zip(cells).find(is_uncalculated) {
@@ -393,11 +401,14 @@ fn named(
     mapping: &Mapping,
     is_update: bool,
 ) -> Record {
-    let Group { domain, mut names, find_by, added } = group;
+    let Group { domain, mut names, find_by, added, same_link, .. } = group;
     // The defaults are left out, so that older servers still take the row.
     if let Some(((_, alias), further)) = names.split_first().filter(|_| is_update) {
         if find_by.is_empty() || find_by.iter().any(|name| name != alias) {
             link.set_mode("find_by", find_by);
+        }
+        if !same_link.is_empty() {
+            link.set_mode("same_link", same_link);
         }
         if further.iter().any(|(at, name)| !added.contains(name) && !is_drawn(mapping, *at, name)) {
             link.set_mode("add_names", added);

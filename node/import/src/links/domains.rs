@@ -53,14 +53,14 @@ pub(super) struct Found {
 /// [`Self::FurtherNames`] adds names to a link that exists. A new link gets all names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Source {
-    /// A short URL of this server. If the row has several, the first one that exists decides.
+    /// A short URL of this server. If the row has several on one domain, those that exist must be of one link.
     OwnUrl,
-    /// A short URL on another host.
-    OtherUrl,
     /// A short URL without a host.
     Path,
     /// A column such as `slug`.
     Alias,
+    /// A short URL on another host. Beside a slug, it is only a former address.
+    OtherUrl,
     /// A vague column, such as `keyword`, beside a clear one. This source and the following ones never find a link.
     Beside,
     FurtherNames,
@@ -76,6 +76,9 @@ pub(super) struct Group {
     /// The names by which an update finds the link, and those that it adds.
     pub(super) find_by: Vec<String>,
     pub(super) added: Vec<String>,
+    /// Further names that could have found the link just as well, so they must not be another link's.
+    pub(super) same_link: Vec<String>,
+    first_source: Option<Source>,
 }
 
 /// The names of a row by domain.
@@ -169,9 +172,21 @@ impl Domains {
         // the user wants to move the link to that domain.
         let chosen = stated.filter(|stated| self.has(stated) && printed.iter().all(|host| host != stated));
         let mut placed = Placed { groups: Vec::new(), routes: Vec::new(), printed: Vec::new() };
+        let has_slug = found.iter().any(|name| matches!(name.source, Source::Path | Source::Alias));
+        let last_to_find = if has_slug { Source::Alias } else { Source::OtherUrl };
         for Found { column, name, host, source, with_folder } in found {
-            let Group { names, find_by, added, .. } = placed.group_of(self, host.as_deref().or(of_row), chosen)?;
-            if source == Source::OwnUrl || source < Source::Beside && find_by.is_empty() {
+            let Group { names, find_by, added, same_link, first_source, .. } =
+                placed.group_of(self, host.as_deref().or(of_row), chosen)?;
+            let is_rival = match (*first_source.get_or_insert(source), source) {
+                // The same address without its folder is only a guess.
+                (Source::OtherUrl, Source::Beside) => !find_by.iter().any(|first| first.ends_with(&format!("/{name}"))),
+                (first, Source::OwnUrl | Source::Path | Source::OtherUrl) => first == source,
+                _ => false,
+            };
+            if is_rival && !find_by.is_empty() && !find_by.contains(&name) {
+                same_link.push(name.clone());
+            }
+            if source == Source::OwnUrl || source <= last_to_find && find_by.is_empty() {
                 find_by.extend(with_folder.into_iter().chain([name.clone()]));
             }
             added.extend((source == Source::FurtherNames).then(|| name.clone()));
@@ -207,6 +222,13 @@ impl Placed {
             self.groups.len() - 1
         });
         Ok(&mut self.groups[at])
+    }
+
+    /// Whether a cell has a short URL of this server whose domain and name aren't among the row's.
+    pub(super) fn lacks_own_url(&self, cell: &str, domains: &Domains) -> bool {
+        let url = if cell.contains("://") { cell.parse() } else { format!("https://{cell}").parse() };
+        let Some((domain, name)) = url.ok().and_then(|url| domains.name_in(&url)) else { return false };
+        !self.groups.iter().any(|group| group.domain == domain && group.names.iter().any(|(_, own)| *own == name))
     }
 
     /// The names on all domains.

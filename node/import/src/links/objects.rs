@@ -20,7 +20,7 @@ use crate::plan::Format;
 use crate::plan::columns::Mapping;
 use crate::plan::products::Product;
 use crate::record::Record;
-use crate::refusal::{Refusal, Remedy};
+use crate::refusal::{Refusal, Remedy, quote};
 
 /// Fields of an exported link that only apply to its own deployment.
 const DEPLOYMENT_FIELDS: [&str; 3] = ["short_url", "owner_id", "version"];
@@ -30,6 +30,19 @@ const RESTORE_FIELDS: [&str; 7] =
 /// Fields that other products don't have in this form.
 const OWN_FIELDS: [&str; 7] = ["owner_id", "rules", "restore", "reuse", "other_names", "former_codes", "drawn_code"];
 const SOCIAL_FIELDS: [Field; 3] = [Field::SocialTitle, Field::SocialDescription, Field::SocialImage];
+
+/// The name of a field with a list of objects that have URLs, unless the object has a URL of its own.
+fn inner_list(object: &Record) -> Option<&str> {
+    let is_url = |value: &Value| value.as_str().is_some_and(|text| text.contains("://"));
+    let is_link = |item: &Value| item.as_object().is_some_and(|fields| fields.values().any(is_url));
+    if object.fields().any(|(_, value)| is_url(value)) {
+        return None;
+    }
+    object
+        .fields()
+        .find(|(_, value)| value.as_array().is_some_and(|list| list.iter().any(is_link)))
+        .map(|(name, _)| name)
+}
 
 /// Converts objects, such as the links that the API of Shlink or YOURLS lists.
 #[derive(Debug)]
@@ -231,6 +244,12 @@ impl Objects {
                 mapping
             }
         };
+        if mapping.find(Field::Url).is_none()
+            && let Some(name) = inner_list(object)
+        {
+            let cause = format!("the links seem to be in the list {}; keep only that list in the file", quote(name));
+            return Row::new(Err(Refusal::invalid(cause)));
+        }
         let open = mapping.columns.iter().zip(&cells).filter(|(it, _)| it.field == Field::Ignore && !it.is_chosen);
         if mapping.find(Field::Url).is_none()
             && let Some(column) = likely_target(open)

@@ -10,6 +10,7 @@ use super::effect::{Effect, EffectKind};
 use super::notes::Note;
 use super::outcome::{Made, Outcome};
 use super::row::Row;
+use crate::field::by_number;
 use crate::field::{Field, plain};
 use crate::hint::{Hint, Message, Wording};
 use crate::plan::Format;
@@ -110,7 +111,8 @@ pub struct LinkCounts {
 impl Layout {
     /// Whether a choice for this heading would apply to a column.
     pub fn has_column(&self, heading: &str) -> bool {
-        self.columns.iter().any(|column| plain(&column.name) == plain(heading))
+        by_number(heading, &self.columns).is_some()
+            || self.columns.iter().any(|column| plain(&column.name) == plain(heading))
     }
 
     /// The warning that the links get no names from the input, although an ignored column may have them.

@@ -191,9 +191,9 @@ impl Doubt {
         }
     }
 
-    /// Notes a short URL of this server, which in an update may mean another link than the names that are `kept`.
-    pub(crate) fn note_own_url(&mut self, line: u64, url: &str, kept: &Names) {
-        if !self.is_certain && kept.iter().all(|(_, name)| *name != decode(host_and_path(url).1)) {
+    /// Notes a short URL of this server, which in an update may mean another link than the row's names.
+    pub(crate) fn note_own_url(&mut self, line: u64, url: &str) {
+        if !self.is_certain {
             (self.is_certain, self.first) = (true, Some((line, url.to_owned())));
         }
     }

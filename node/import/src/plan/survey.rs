@@ -154,6 +154,7 @@ impl Survey {
         cells: &[Cow<'_, str>],
         names: Option<&Names>,
         is_own: IsOwn<'_>,
+        is_other_link: &dyn Fn(&str) -> bool,
     ) {
         self.extra_names.examine(mapping, cells, self.is_update, is_own);
         self.targets.examine(line, mapping, cells, is_own);
@@ -175,8 +176,8 @@ impl Survey {
             }
             // The target without its campaign is no short URL.
             if let Some(names) = names.filter(|_| seen.field != Field::Ignore || !adds_campaign(target, cell.trim())) {
-                if lacks_short_urls && !is_decided && cell.contains('/') && is_own(cell.trim()) {
-                    seen.doubt.note_own_url(line, cell.trim(), names);
+                if lacks_short_urls && !is_decided && cell.contains('/') && is_other_link(cell.trim()) {
+                    seen.doubt.note_own_url(line, cell.trim());
                 }
                 seen.doubt.compare(line, cell.trim(), host);
                 seen.doubt.examine(line, cell.trim(), names, &self.today);

@@ -27,8 +27,11 @@ const OWN_WORDS: [&str; 4] = ["docs", "admin", "health", "login"];
 
 /// File names that can't be aliases: files that browsers and crawlers request unasked, and the OpenAPI document.
 const RESERVED_FILES: [&str; 4] = ["favicon.ico", "robots.txt", "sitemap.xml", "openapi.json"];
-/// Punctuation that often follows a link in a sentence. No alias ends with one of these.
-const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」\u{200b}";
+/// Punctuation that often follows a link in a sentence, and the invisible marks that apps add to right-to-left text. No
+/// alias ends with one of these.
+const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」』】》；：\
+    \u{60c}\u{61b}\u{61f}\u{6d4}\u{964}\
+    \u{61c}\u{200b}\u{200e}\u{200f}\u{202a}\u{202b}\u{202c}\u{202d}\u{202e}\u{2060}\u{2066}\u{2067}\u{2068}\u{2069}\u{feff}";
 
 /// A custom name for a link, such as `spring-sale`, `2023/review`, `v1.2` or `весна`. See [`is_well_formed`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

@@ -93,6 +93,16 @@ impl Editor {
         ((index + 1).to_string() == number.to_string()).then_some(advice)
     }
 
+    /// The number of the first empty row for any device, or else of the last row.
+    pub(crate) fn open_row(&self) -> usize {
+        self.rows.iter().position(|row| *row == Row::default()).map_or(self.rows.len(), |index| index + 1)
+    }
+
+    /// What hides the rule at this index.
+    pub(crate) fn note_on_row(&self, index: usize) -> Option<String> {
+        self.form.note_on_row(&self.rows, index, &self.zone).map(|advice| sentence(&advice))
+    }
+
     /// Whether the form requires a password, so that the duplicate of a protected link isn't unprotected by accident.
     pub(crate) const fn needs_password(&self) -> bool {
         self.is_new && self.has_password

@@ -1,10 +1,8 @@
 //! The rows of the form that send some visitors to another target.
 
 use stint_api::http::error::Problem;
-use stint_api::http::html::format::time;
 use stint_api::http::wire::rules::{MAX_RULES, RuleBody};
 use stint_model::domain::redirect::Rule;
-use stint_model::domain::timestamp::UnixMs;
 
 use super::{LinkForm, campaign, given, unwrapped, wrong};
 use crate::links::split_tags;
@@ -33,7 +31,7 @@ pub(crate) struct Row {
     pub(crate) devices: String,
     pub(crate) languages: String,
     pub(crate) countries: String,
-    /// When the rule begins to apply. Only the API sets `from` and `until`, and the form passes them through.
+    /// When the rule begins and ends, in RFC 3339. A time that can't be read stays as it was typed.
     pub(crate) from: String,
     pub(crate) until: String,
 }
@@ -51,16 +49,11 @@ impl Row {
         DEVICES.into_iter().chain(own).collect()
     }
 
-    /// The rule's period as "from … until …". Empty if the rule always applies.
-    pub(crate) fn when(&self) -> String {
-        let words = |(word, at): (&str, &String)| Some(format!("{word} {}", time(at.parse::<UnixMs>().ok()?)));
-        [("from", &self.from), ("until", &self.until)].into_iter().filter_map(words).collect::<Vec<_>>().join(" ")
-    }
-
     /// Whether the user has entered a condition in this row, but no target.
     pub(super) fn is_begun(&self) -> bool {
         let is_as_offered = self.devices.is_empty() || OFFERED.contains(&&*self.devices);
-        self.url.is_empty() && !(is_as_offered && self.languages.is_empty() && self.countries.is_empty())
+        let has_more = !self.languages.is_empty() || !self.countries.is_empty() || self.has_times();
+        self.url.is_empty() && (has_more || !is_as_offered)
     }
 
     fn has_conditions(&self) -> bool {
@@ -77,8 +70,8 @@ impl LinkForm {
                 devices: cell(&self.rule_devices),
                 languages: cell(&self.rule_languages),
                 countries: cell(&self.rule_countries),
-                from: cell(&self.rule_from),
-                until: cell(&self.rule_until),
+                from: self.edited_time(cell(&self.rule_from), self.rule_local_from.get(at)),
+                until: self.edited_time(cell(&self.rule_until), self.rule_local_until.get(at)),
             }
         };
         // Keep one row above the limit, so that validation refuses too many rules instead of silently dropping them.
@@ -102,6 +95,8 @@ impl LinkForm {
     }
 
     pub(super) fn set_rows(&mut self, rows: Vec<Row>) {
+        self.rule_local_from.clear();
+        self.rule_local_until.clear();
         (self.rule_url, self.rule_devices, self.rule_languages, self.rule_countries, self.rule_from, self.rule_until) =
             rows.into_iter()
                 .map(|row| (row.url, row.devices, row.languages, row.countries, row.from, row.until))
@@ -133,7 +128,7 @@ impl LinkForm {
 pub(super) fn of_rows(rows: Vec<Row>) -> Result<Vec<RuleBody>, Problem> {
     let rule = |(index, row): (usize, Row)| {
         if !row.has_conditions() {
-            return Err(wrong(&format!("rules[{index}].devices"), "choose a device, a language or a country"));
+            return Err(wrong(&format!("rules[{index}].devices"), "choose a device, a language, a country or a time"));
         }
         let codes =
             |list: &str, code: fn(&str) -> &str| split_tags(list).iter().map(|it| code(it).to_owned()).collect();

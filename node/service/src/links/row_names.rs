@@ -27,9 +27,13 @@ impl ManageLinks {
     ) -> Result<(&'a Alias, Option<Link>), LinkError> {
         let names = mode.find_by.as_deref().unwrap_or(slice::from_ref(alias));
         for name in names {
-            if let Some(link) = self.find_for(row, name).await? {
-                return Ok((name, Some(link)));
+            let Some(link) = self.find_for(row, name).await? else { continue };
+            for same in &mode.same_link {
+                if self.find_for(row, same).await?.is_some_and(|other| other.key != link.key) {
+                    return Err(LinkError::RowOfTwoLinks(name.clone(), same.clone()));
+                }
             }
+            return Ok((name, Some(link)));
         }
         if !names.contains(alias) && self.find_for(row, alias).await?.is_some_and(|link| is_visible(&link, by)) {
             return Err(LinkError::RowWithoutShortUrl(alias.clone()));

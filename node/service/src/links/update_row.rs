@@ -27,6 +27,8 @@ pub struct RowMode {
     pub update: Option<FieldSet>,
     /// The names by which the row finds its link. The first one that exists decides. By default, the row's alias.
     pub find_by: Option<Vec<Alias>>,
+    /// Names that refuse the row if they belong to another link than the one that was found.
+    pub same_link: Vec<Alias>,
     /// Which of the row's further names an existing link may get. By default, all.
     pub add_names: Option<Vec<Alias>>,
     /// A field that has this value now keeps it.

@@ -18,7 +18,7 @@ async fn after_back_a_target_for_android_stays_one() {
     let node = TestNode::start().await;
     node.client().create(&link(None, Some("app"), "web")).await;
     let browser = signed_in(&node, "/ui/links/app/settings").await;
-    browser.press("Other targets by device, language or country").await;
+    browser.press("Other targets by device, language, country or time").await;
     browser
         .click("//fieldset[.//option[@value='android'][@selected]][contains(@class, 'rule')]//input[@name='rule_url']")
         .await;

@@ -24,7 +24,7 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
         for (label, text) in texts.into_iter().chain([("Password", "sesame")]) {
             browser.fill(label, text).await;
         }
-        browser.press("Other targets by device, language or country").await;
+        browser.press("Other targets by device, language, country or time").await;
         let values = json!({ "expires_at": "2031-02-03", "expires_time": "08:30", "valid_from": "2020-01-01",
             "target-1": "https://example.com/iphone", "target-3": "https://example.com/at", "countries-3": "Austria" });
         browser

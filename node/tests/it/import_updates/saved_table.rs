@@ -227,3 +227,25 @@ async fn no_column_with_other_names_makes_a_row_change_another_link() {
     }
     assert!(total > headings.len() / 3, "only {total} rows were applied");
 }
+
+#[tokio::test]
+async fn no_url_on_another_host_or_domain_makes_a_slug_change_a_namesake() {
+    let mut dice = Dice(SEED);
+    let node = with_links(&mut dice).await;
+    let mut before = all_links(&node).await;
+    let mut applied = 0;
+    for round in 0..40 {
+        let heading = ["Short link", "short_url", "Bitlink", "Tracking link", "Printed as"][dice.below(5)];
+        let slug = ["graz", "payroll"][dice.below(2)];
+        let host = ["bit.ly", "old.example", GO][dice.below(3)];
+        let url = format!("https://{host}/{}", [slug, NAMES[dice.below(5)]][dice.below(2)]);
+        let file = format!("Slug,{heading},Destination\n{slug},{url},https://example.com/round/{round}\n");
+        let (_, stdout, stderr) = import(&node, &node.key, &file, &["--update"]).await;
+        let after = all_links(&node).await;
+        let meant = if host == GO { url } else { format!("http://sho.rt/s/{slug}") };
+        let old = before.insert(meant.clone(), after[&meant].clone()).unwrap();
+        assert!(before == after, "another link has changed: {file}{stderr}{stdout}");
+        applied += usize::from(old != after[&meant]);
+    }
+    assert!(applied > 15, "only {applied} rows were applied");
+}

@@ -7,8 +7,8 @@ use axum::http::HeaderValue;
 
 use super::texts::Texts;
 
-/// Each language's code, and its file. English is first.
-const FILES: [(&str, &str); 11] = [
+/// Each language's code, and its file. English is first, and Chinese has a file for each script.
+const FILES: [(&str, &str); 12] = [
     ("en", include_str!("../../../languages/en.toml")),
     ("ar", include_str!("../../../languages/ar.toml")),
     ("de", include_str!("../../../languages/de.toml")),
@@ -20,6 +20,7 @@ const FILES: [(&str, &str); 11] = [
     ("pl", include_str!("../../../languages/pl.toml")),
     ("pt", include_str!("../../../languages/pt.toml")),
     ("zh", include_str!("../../../languages/zh.toml")),
+    ("zh", include_str!("../../../languages/zh-Hant.toml")),
 ];
 /// How many entries of `Accept-Language` are read.
 const MAX_ENTRIES: usize = 32;
@@ -32,8 +33,14 @@ static ALL: LazyLock<[(&str, Texts); FILES.len()]> =
 pub struct Languages(Vec<&'static (&'static str, Texts)>);
 
 #[derive(Debug, thiserror::Error)]
-#[error("{0:?} is not one of {all}", all = FILES.map(|(code, _)| code).join(", "))]
+#[error("{0:?} is not one of {all}", all = all_codes())]
 pub struct UnknownLanguage(String);
+
+fn all_codes() -> String {
+    let mut codes = FILES.map(|(code, _)| code).to_vec();
+    codes.dedup();
+    codes.join(", ")
+}
 
 pub(super) fn english() -> &'static Texts {
     &ALL[0].1
@@ -52,29 +59,48 @@ impl Languages {
         Ok(Self(if chosen.is_empty() { ALL.iter().collect() } else { chosen }))
     }
 
-    /// The language with the highest weight, or the earlier one of two with the same. Regions are ignored.
+    /// The language with the highest weight, or the earlier one of two with the same. Regions only
+    /// choose the script of Chinese.
     pub(super) fn choose(&self, accepted: Option<&HeaderValue>) -> &'static Texts {
         let header = accepted.and_then(|header| header.to_str().ok()).unwrap_or_default();
         let mut entries: Vec<_> = header.split(',').take(MAX_ENTRIES).filter_map(entry).collect();
         entries.sort_by_key(|(_, weight)| Reverse(*weight));
         // `*` stands for the languages that the header doesn't name.
         let matches = |range: &str, code: &str| match range {
-            "*" => !entries.iter().any(|(named, _)| named.eq_ignore_ascii_case(code)),
-            _ => range.eq_ignore_ascii_case(code),
+            "*" => !entries.iter().any(|(named, _)| is_in(named, code)),
+            _ => is_in(range, code),
         };
         let mut wanted = entries.iter().filter(|(_, weight)| *weight > 0);
-        let found = wanted.find_map(|(range, _)| self.0.iter().copied().find(|(code, _)| matches(range, code)));
-        &found.unwrap_or(self.0[0]).1
+        let found = wanted.find_map(|(range, _)| {
+            let (_, texts) = self.0.iter().copied().find(|(code, _)| matches(range, code))?;
+            Some(if is_traditional_chinese(range) { traditional_chinese() } else { texts })
+        });
+        found.unwrap_or(&self.0[0].1)
     }
 }
 
-/// `("de", 800)` for `de-AT;q=0.8`. `None` if the weight is invalid.
+/// Whether a range such as `de-AT` belongs to the language with this code.
+fn is_in(range: &str, code: &str) -> bool {
+    range.split(['-', '_']).next().is_some_and(|language| language.eq_ignore_ascii_case(code))
+}
+
+/// A script in the range decides, or else the region: `zh-HK` is traditional, but `zh-Hans-HK` isn't.
+fn is_traditional_chinese(range: &str) -> bool {
+    let has = |subtag: &str| range.split(['-', '_']).any(|part| part.eq_ignore_ascii_case(subtag));
+    is_in(range, "zh") && !has("Hans") && ["Hant", "TW", "HK", "MO"].into_iter().any(has)
+}
+
+fn traditional_chinese() -> &'static Texts {
+    ALL.iter().map(|(_, texts)| texts).find(|texts| texts.tag == "zh-Hant").expect("it is among the files")
+}
+
+/// `("de-AT", 800)` for `de-AT;q=0.8`. `None` if the weight is invalid.
 fn entry(text: &str) -> Option<(&str, u16)> {
     let (range, parameter) = text.split_once(';').unwrap_or((text, "q=1"));
     let weight = parameter.trim().strip_prefix(['q', 'Q'])?.strip_prefix('=')?;
     let (whole, fraction) = weight.split_once('.').unwrap_or((weight, ""));
     let thousandths = format!("{whole}{fraction:0<3.3}").parse().ok().filter(|weight| *weight <= 1000)?;
-    Some((range.trim().split(['-', '_']).next()?, thousandths))
+    Some((range.trim(), thousandths))
 }
 
 #[cfg(test)]
@@ -95,6 +121,12 @@ mod tests {
             ("en;q=0.5, JA ; Q=0.51", "ja"),
             ("sv, fr;q=0.7, es;q=0.7", "fr"),
             ("zh_CN", "zh-Hans"),
+            ("zh-TW,zh;q=0.9", "zh-Hant"),
+            ("zh-hk", "zh-Hant"),
+            ("zh-Hant-CN", "zh-Hant"),
+            ("zh-Hans-HK", "zh-Hans"),
+            ("zh, zh-TW", "zh-Hans"),
+            ("en-HK", "en"),
             ("de;q=0", "en"),
             ("sv, *;q=0.5, de;q=0.1", "en"),
             ("de;q=NaN, fr;q=7, it;q=-1, pl;q=0.0019", "pl"),
@@ -112,6 +144,7 @@ mod tests {
             ["en", "en", "fr"]
         );
         assert_eq!(chosen(&["en", "de"], "en;q=0, *"), "de");
+        assert_eq!([chosen(&["zh"], "zh-TW"), chosen(&["en"], "zh-TW")], ["zh-Hant", "en"]);
     }
 
     #[test]

@@ -24,6 +24,9 @@ pub(crate) struct ModeRequest {
     /// empty list, the row can only create a link.
     #[schema(max_items = 100)]
     find_by: Option<Vec<String>>,
+    /// Refuses the row if one of these names belongs to another link than the one that the row updates.
+    #[schema(max_items = 100)]
+    same_link: Option<Vec<String>>,
     /// Which of the row's further names an existing link may get. By default all, but never `restore.drawn_code`. A new
     /// link gets all names.
     #[schema(max_items = 100)]
@@ -49,6 +52,7 @@ impl ModeRequest {
             update,
             find_by: self.find_by.map(|names| aliases("mode.find_by", &names)).transpose()?,
             add_names: self.add_names.map(|names| aliases("mode.add_names", &names)).transpose()?,
+            same_link: aliases("mode.same_link", &self.same_link.unwrap_or_default())?,
             keep_if,
             needs_link: self.needs_link == Some(true),
             needs_password: self.needs_password == Some(true),

@@ -1,0 +1,102 @@
+//! A slow target, a failed save and an offer that has ended.
+
+use serde_json::json;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpListener;
+
+use super::quick_work::signed_in;
+use crate::chromium::Chromium;
+use crate::support::{TcpProxy, TestNode};
+
+#[tokio::test]
+async fn a_second_press_while_the_target_loads_keeps_the_only_visit() {
+    let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
+    let browser = Chromium::start(&format!("http://{}", node.node.address)).await;
+    for (alias, password) in [("plain", None), ("locked", Some("sesame"))] {
+        let target = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let slow = TcpProxy::to(target.local_addr().unwrap().port()).await;
+        slow.slow_down(std::time::Duration::from_millis(1_500));
+        let url = format!("http://127.0.0.1:{}/", slow.port());
+        node.client().create(&json!({ "url": url, "alias": alias, "max_visits": 1, "password": password })).await;
+        browser.open(&format!("/{alias}")).await;
+        if let Some(password) = password {
+            browser.fill("Password", "wrong").await;
+            browser.press("Open the link").await;
+            browser.find("//*[@aria-invalid]").await;
+            browser.fill("Password", password).await;
+        }
+        let press_twice =
+            "for (const ms of [200, 1000]) setTimeout(() => document.querySelector('main button').click(), ms)";
+        browser.run(press_twice, &[]).await;
+        let serving = async {
+            let mut open = Vec::new();
+            while let Ok((mut stream, _)) = target.accept().await {
+                stream.readable().await.unwrap();
+                stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nThe target").await.unwrap();
+                open.push(stream);
+            }
+        };
+        tokio::select! {
+            () = browser.sees("The target") => {}
+            () = serving => panic!("the target has failed"),
+        }
+    }
+    browser.end(&[]).await;
+}
+
+#[tokio::test]
+async fn the_form_stays_when_no_page_of_stint_comes_back() {
+    let node = TestNode::start().await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "fair" })).await;
+    let proxy = TcpProxy::to(node.node.address.port()).await;
+    let browser = Chromium::start(&format!("http://127.0.0.1:{}", proxy.port())).await;
+    browser.open("/ui/links/fair/settings").await;
+    browser.sign_in(&node.key).await;
+    browser.fill("Title", "A long title").await;
+    proxy.cut();
+    browser.press("Save").await;
+    browser.sees("The server didn’t answer. The link may or may not have been saved").await;
+    proxy.move_to(node.node.admin_address.port());
+    proxy.restore();
+    browser.press("Save").await;
+    browser.sees("The server answered with the status 404").await;
+    let asks = "return !dispatchEvent(new Event('beforeunload', { cancelable: true }))";
+    assert_eq!(browser.run(asks, &[]).await, true);
+
+    proxy.cut();
+    proxy.move_to(node.node.address.port());
+    proxy.restore();
+    browser.press("Save").await;
+    browser.sees("Saved").await;
+    let link = node.client().get("/api/v1/links/fair").await.json();
+    assert_eq!((&link["title"], &link["version"]), (&json!("A long title"), &json!(2)));
+    browser.end(&[]).await;
+}
+
+#[tokio::test]
+async fn a_target_for_after_a_date_is_set_in_the_forms_zone_unless_something_hides_it() {
+    let node = TestNode::start().await;
+    let exact = "2080-01-01T10:20:30.456Z";
+    let rules = json!([{ "url": "https://example.com/last-days", "from": exact }]);
+    let link = json!({ "url": "https://example.com/", "alias": "offer", "expires_at": "2080-02-01T00:00:00Z", "rules": rules });
+    node.client().create(&link).await;
+    let browser = signed_in(&node, "/ui/links").await;
+    browser.devtools("Emulation.setTimezoneOverride", &json!({ "timezoneId": "Asia/Tokyo" })).await;
+    browser.open("/ui/links").await;
+    browser.open("/ui/links/offer/settings").await;
+    let save = async |values: serde_json::Value, said: &str| {
+        browser
+            .run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[values])
+            .await;
+        browser.press("Save").await;
+        browser.sees(said).await;
+    };
+    save(json!({ "from-4": "2080-03-01T09:00", "target-4": "https://example.com/over" }), "expires before this row")
+        .await;
+    save(json!({ "expires_at": "", "expires_time": "" }), "Row 1 comes first and takes all").await;
+    save(json!({ "until-1": "2080-03-01T09:00" }), "Saved").await;
+    let rules = &node.client().get("/api/v1/links/offer").await.json()["rules"];
+    let march = "2080-03-01T00:00:00.000Z";
+    assert_eq!([&rules[0]["from"], &rules[0]["until"], &rules[1]["from"]], [exact, march, march]);
+    assert_eq!(browser.end(&["/settings"]).await, [""; 0]);
+}
