@@ -52,7 +52,7 @@ impl Certificate {
             lifetime: Duration::from_secs(first_to_end.end.abs_diff(first_to_end.start)),
             issuer: path[0].issuer.to_vec(),
             has_intermediate: path.get(1).is_some_and(|signer| signer.issuer != signer.subject),
-            certified: Arc::new(CertifiedKey::from_der(chain.clone(), key, &provider())?),
+            certified: Arc::new(CertifiedKey::from_der(chain, key, &provider())?),
         })
     }
 
