@@ -3,6 +3,7 @@
 
 mod admission;
 mod authors;
+mod error;
 mod names;
 mod pointers;
 mod random_alias;
@@ -21,20 +22,22 @@ use stint_model::domain::redirect::Rule;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource};
 use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_tasks::batch::{BatchError, Batcher};
-use stint_tasks::shares::{Busy, Shares};
+use stint_tasks::batch::Batcher;
+use stint_tasks::shares::Shares;
 
 pub use self::authors::Author;
+pub use self::error::CreateError;
 pub use self::restoring::{SpareKeys, TeamsByName};
 use super::edits::Edits;
 use super::passwords::{Password, Passwords};
 use super::resolve::ResolveLinks;
-use super::short_domains::{DomainError, ShortDomains};
+use super::short_domains::ShortDomains;
 use super::targets::{TargetPolicy, TargetRefusal};
 use super::tiers::Tiers;
 
@@ -101,16 +104,15 @@ pub struct Restored {
 impl CreateRequest {
     /// A request for a name without content.
     fn for_name(owner: OwnerId, domain: Option<DomainId>, name: Alias, restored: Restored) -> Self {
-        let (alias, restored) = (Some(name), Some(restored));
         Self {
             owner,
             domain,
             content: None,
-            alias,
+            alias: Some(name),
             alias_length: None,
             other_names: Vec::new(),
             password: None,
-            restored,
+            restored: Some(restored),
             reuse: None,
             any_title: false,
             confirms_each_name: false,
@@ -165,83 +167,6 @@ pub struct CreatedLink {
     pub created: bool,
 }
 
-/// Why no link was created.
-#[derive(Debug, thiserror::Error)]
-pub enum CreateError {
-    #[error("the alias `{0}` is taken")]
-    AliasTaken(Alias),
-    #[error("nearly all names with {} characters are taken; choose a greater length", .0.get())]
-    AliasLengthUsedUp(AliasLength),
-    /// The request sets this field on an anonymous link.
-    #[error("an anonymous link can't have `{0}`; create a link with an API key")]
-    NeedsTeam(&'static str),
-    /// The owner's link with this alias is in the bin.
-    #[error("`{0}` is the name of a link in your team's bin")]
-    InBin(Alias),
-    /// The request would change where these names of an existing link lead, and doesn't list them.
-    #[error("`{name}` belongs to a link that also has {unlisted}, whose visitors would get the new target too")]
-    UnlistedNames { name: Alias, unlisted: String },
-    /// Another link has a name that can be mistaken for this alias.
-    #[error("another link has a name that looks like `{0}`")]
-    SimilarAlias(Alias),
-    /// The part before a slash is the name of another owner's link.
-    #[error("`{0}` is a path below another link")]
-    BelowOtherLink(Alias),
-    #[error("a link can have at most {0} other or former names")]
-    TooManyNames(usize),
-    /// One of the link's other names is refused, for this reason.
-    #[error(transparent)]
-    OtherName(Box<Self>),
-    /// A target isn't allowed. The index identifies the rule; `None` means the link's main target.
-    #[error("a target is not allowed")]
-    Target(Option<usize>, #[source] TargetRefusal),
-    /// The rule with this index needs the visitor's country, which this node can't find.
-    #[error("this service doesn't know the countries of visitors")]
-    NoCountries(usize),
-    /// The link would expire before it begins to redirect.
-    #[error("the link would never work")]
-    EmptyPeriod,
-    /// The short domain refuses the link or its name.
-    #[error(transparent)]
-    Domain(#[from] DomainError),
-    /// Too many requests wait to be stored, or for the hash of a password.
-    #[error(transparent)]
-    Busy(#[from] Busy),
-    #[error("the expiry {0} has passed")]
-    ExpiryPassed(UnixMs),
-    /// The request allows reuse, but has settings that an existing link doesn't have.
-    #[error("a link can be reused only if the request contains nothing but a URL and tags")]
-    ReuseNotPlain,
-    #[error("the idempotency key was used for another request")]
-    IdempotencyMismatch,
-    /// The link that the request is about got another owner.
-    #[error("the link was handed to another owner")]
-    HandedOver,
-    /// An earlier request with the same idempotency key created the link.
-    #[error("the link that this request created was deleted since")]
-    DeletedSince,
-    /// The link to rename doesn't have the expected version.
-    #[error("the link was changed in the meantime")]
-    Stale,
-    #[error("no link key is available")]
-    Ids(#[from] IdError),
-    #[error("the link could not be stored")]
-    Store(#[source] BatchError),
-}
-
-impl CreateError {
-    /// Checks that a link with this start and expiry works at some time.
-    pub(super) fn check_period(start: Option<UnixMs>, expiry: Option<UnixMs>) -> Result<(), Self> {
-        if start.zip(expiry).is_some_and(|(start, expiry)| expiry <= start) { Err(Self::EmptyPeriod) } else { Ok(()) }
-    }
-}
-
-impl From<StoreError> for CreateError {
-    fn from(error: StoreError) -> Self {
-        Self::Store(BatchError::Store(error))
-    }
-}
-
 /// Creates links.
 #[derive(Debug)]
 pub struct CreateLinks {
@@ -285,13 +210,7 @@ impl CreateLinks {
         if let Some(length) = request.alias_length {
             return Box::pin(self.create_with_random_alias(length, request)).await;
         }
-        // Requests with an idempotency key always go to the store, which saves the key together with the result.
-        if reuse
-            && request.idempotency.is_none()
-            && let Some(link) =
-                request.untagged_target().and_then(|url| self.tiers.reusable(request.owner, request.domain, url))
-            && !self.targets.blocks(&link)
-        {
+        if reuse && let Some(link) = self.reusable_in_memory(&request) {
             return Ok(CreatedLink { link, created: false });
         }
         // The rare cases are boxed, because a bulk request has a thousand of these futures at a time.
@@ -310,6 +229,16 @@ impl CreateLinks {
             Err(error) => error,
         };
         self.replay_or(&request, refused).await
+    }
+
+    /// A cached link that can be returned in place of a new one.
+    fn reusable_in_memory(&self, request: &CreateRequest) -> Option<Arc<Link>> {
+        // Requests with an idempotency key always go to the store, which saves the key together with the result.
+        if request.idempotency.is_some() {
+            return None;
+        }
+        let link = self.tiers.reusable(request.owner, request.domain, request.untagged_target()?)?;
+        (!self.targets.blocks(&link)).then_some(link)
     }
 
     /// Returns the result of an earlier request with the same idempotency key, or else the error `refused`. The earlier
@@ -355,10 +284,13 @@ impl CreateLinks {
             }
             outcome => outcome.map_err(|refusal| CreateError::Target(rule, refusal)),
         };
-        url.map_or(Ok(()), |url| check(None, url))?;
+        if let Some(url) = url {
+            check(None, url)?;
+        }
         for (index, rule) in rules.iter().enumerate() {
             check(Some(index), &rule.url)?;
-            if !(rule.countries.is_empty() || self.knows_countries || is_lenient) {
+            let lacks_countries = !rule.countries.is_empty() && !self.knows_countries;
+            if lacks_countries && !is_lenient {
                 return Err(CreateError::NoCountries(index));
             }
         }
@@ -386,13 +318,15 @@ impl CreateLinks {
         let key_of_alias = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
         // An alias that looks like a generated code takes that code's link key, but only on the first domain: the same
         // alias can exist on several domains, and link keys are unique.
-        let named_key = key_of_alias.filter(|_| request.domain.is_none());
+        let named_key = if request.domain.is_none() { key_of_alias } else { None };
         let restored = request.restored.clone().unwrap_or_default();
-        let named_at = restored.created_at.filter(|_| !restored.by_admin).map(|_| now);
+        let is_backdated_by_user = restored.created_at.is_some() && !restored.by_admin;
+        let named_at = is_backdated_by_user.then_some(now);
         let (forms, parents) = self.claims(request.domain, request.alias.as_ref(), &restored);
         // If a restored link has an alias, its generated code can be replaced, because users only know the alias. If
         // the code is taken, another key is drawn.
-        let key = match named_key.or_else(|| self.codec.key(restored.drawn_code.as_ref()?.as_str())) {
+        let restored_key = || self.codec.key(restored.drawn_code.as_ref()?.as_str());
+        let key = match named_key.or_else(restored_key) {
             Some(key) => key,
             None if request.takes_spare_key() => self.spare_keys.next(),
             None => self.draw().await?,
@@ -403,13 +337,13 @@ impl CreateLinks {
         Ok(NewLink {
             key,
             place,
-            codes: request.domain.map(|_| Box::new(Codes { own: self.code(key), key_of_alias, names })),
-            nonce: request.alias.as_ref().map(|_| self.nonce()),
+            codes: request.domain.is_some().then(|| Box::new(Codes { own: self.code(key), key_of_alias, names })),
+            nonce: request.alias.is_some().then(|| self.nonce()),
             forms,
             parents,
             pointers: Vec::new(),
             naming: Naming { named_at, ..Naming::default() }.into(),
-            alias: request.alias.clone().filter(|_| named_key.is_none()),
+            alias: if named_key.is_none() { request.alias.clone() } else { None },
             owner: request.owner,
             content,
             created_at: restored.created_at.unwrap_or(now).min(now),
@@ -438,19 +372,28 @@ impl CreateLinks {
             };
             let link = Arc::new(link);
             // With several nodes, an existing link isn't cached: each repeat would write to Redis for nothing.
-            if !request.is_bulk && (created || !self.tiers.has_other_nodes()) {
+            let is_worth_caching = created || !self.tiers.has_other_nodes();
+            if is_worth_caching && !request.is_bulk {
                 self.tiers.remember(&link, as_of);
-                let code = link.domain().filter(|_| link.alias.is_none()).map(|_| self.code(link.key));
-                if let Some(name) = link.alias.as_ref().or(code.as_ref()) {
-                    self.tiers.remember_alias(&name.on(link.domain()), link.key, as_of);
-                }
-                if is_reusable && new.content.as_ref().is_some_and(|content| content.tags.is_empty()) {
+                self.remember_name(&link, as_of);
+                let is_untagged = new.content.as_ref().is_some_and(|content| content.tags.is_empty());
+                if is_reusable && is_untagged {
                     self.tiers.remember_reusable(&link);
                 }
             }
             return Ok(CreatedLink { link, created });
         }
         Err(NO_FREE_KEY.into())
+    }
+
+    /// Caches the link's alias. On a further domain, a generated code is looked up like an alias.
+    fn remember_name(&self, link: &Link, as_of: FeedPosition) {
+        let domain = link.domain();
+        if let Some(alias) = &link.alias {
+            self.tiers.remember_alias(&alias.on(domain), link.key, as_of);
+        } else if domain.is_some() {
+            self.tiers.remember_alias(&self.code(link.key).on(domain), link.key, as_of);
+        }
     }
 
     fn code(&self, key: Key) -> Alias {

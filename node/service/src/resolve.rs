@@ -177,7 +177,8 @@ impl ResolveLinks {
         domain: Option<DomainId>,
         name: &str,
     ) -> Result<Option<Link>, StoreError> {
-        self.latest_behind(self.key(domain, name).await?).await
+        let key = self.key(domain, name).await?;
+        self.latest_behind(key).await
     }
 
     /// Like [`Self::find_latest_on`], for an alias in any letter case. Finds nothing unless case is ignored.
@@ -186,8 +187,12 @@ impl ResolveLinks {
         domain: Option<DomainId>,
         name: &str,
     ) -> Result<Option<Link>, StoreError> {
-        let Some(name) = possible_name(domain, name).filter(|_| self.ignore_case) else { return Ok(None) };
-        self.latest_behind(self.look_up(&name.caseless_form().on(domain)).await?).await
+        if !self.ignore_case {
+            return Ok(None);
+        }
+        let Some(name) = possible_name(domain, name) else { return Ok(None) };
+        let key = self.look_up(&name.caseless_form().on(domain)).await?;
+        self.latest_behind(key).await
     }
 
     /// The link with this key, or the link at which it points.
@@ -213,7 +218,8 @@ impl ResolveLinks {
     async fn find_named(&self, name: &Alias) -> Result<Option<Named>, StoreError> {
         let Some(key) = self.look_up(name).await? else { return Ok(None) };
         let Some((link, tier)) = self.find_key(key).await? else { return Ok(None) };
-        let (since, place) = (link.naming.named_at.unwrap_or(link.created_at), link.place);
+        let since = link.naming.named_at.unwrap_or(link.created_at);
+        let place = link.place;
         let found = match link.naming.points_to {
             Some(key) => self.find_key(key).await?,
             None => Some((link, tier)),
@@ -292,9 +298,12 @@ impl ResolveLinks {
 
     /// The key whose code is `name`. `None` if it isn't a valid code.
     fn key_of_code(&self, name: &str) -> Option<Key> {
-        self.decrypted
-            .get(name)
-            .or_else(|| self.codec.key(name).inspect(|key| self.decrypted.insert(name.into(), *key)))
+        if let Some(key) = self.decrypted.get(name) {
+            return Some(key);
+        }
+        let key = self.codec.key(name)?;
+        self.decrypted.insert(name.into(), key);
+        Some(key)
     }
 
     async fn look_up(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {

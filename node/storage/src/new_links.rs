@@ -95,8 +95,10 @@ impl Existing {
     /// Decides whether an edit can add `pointer`, the row that reserves a new name for a link. There is nothing to
     /// insert if the name already leads to that link.
     pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, Box<CreateOutcome>> {
-        let by_key = || self.links.get(&pointer.key);
-        let holder = pointer.alias.as_ref().map_or_else(by_key, |alias| self.holder(alias, pointer.neighbours()));
+        let holder = match &pointer.alias {
+            Some(alias) => self.holder(alias, pointer.neighbours()),
+            None => self.links.get(&pointer.key),
+        };
         if holder.is_some_and(|holder| is_same_link(holder, pointer)) {
             return Ok(Inserts::default());
         }
@@ -114,24 +116,25 @@ impl Existing {
         }
         let hash = reusable_hash(new);
         if new.reuse
-            && let Some(link) = hash.and_then(|hash| self.links.get(self.targets.get(&hash)?))
-            && link.owner == new.owner
-            && link.domain() == new.place.domain()
-            && let (Some(existing), Some(wanted)) = (&link.content, &new.content)
-            && existing.url == wanted.url
-            && (wanted.tags.is_empty() || existing.tags == wanted.tags)
+            && let Some(link) = hash.and_then(|hash| self.reusable(hash, new))
         {
             let link = link.clone();
             self.note_request(new, link.key, false, inserts);
             return CreateOutcome::Reused(link);
         }
-        let of_pointer = |(index, pointer)| Some(CreateOutcome::Pointer(index, Box::new(self.conflict(pointer)?)));
-        if let Some(refused) = self.conflict(new).or_else(|| new.pointers.iter().enumerate().find_map(of_pointer)) {
+        if let Some(refused) = self.conflict(new) {
             return refused;
+        }
+        for (index, pointer) in new.pointers.iter().enumerate() {
+            if let Some(refused) = self.conflict(pointer) {
+                return CreateOutcome::Pointer(index, Box::new(refused));
+            }
         }
         // If another link has the same hash, it keeps its entry, and this link is never reused.
         let hash = hash.filter(|hash| !self.targets.contains_key(hash));
-        self.targets.extend(hash.map(|hash| (hash, new.key)));
+        if let Some(hash) = hash {
+            self.add_target(hash, new.key);
+        }
         self.insert(new, hash, inserts);
         for pointer in &new.pointers {
             self.insert(pointer, None, inserts);
@@ -140,20 +143,33 @@ impl Existing {
         CreateOutcome::Created(new.link())
     }
 
+    /// The link with this target hash, if it can be returned in place of `new`.
+    fn reusable(&self, hash: i64, new: &NewLink) -> Option<&Link> {
+        let link = self.links.get(self.targets.get(&hash)?)?;
+        let existing = link.content.as_ref()?;
+        let wanted = new.content.as_ref()?;
+        let is_in_same_place = link.owner == new.owner && link.domain() == new.place.domain();
+        let has_wanted_tags = wanted.tags.is_empty() || existing.tags == wanted.tags;
+        (is_in_same_place && existing.url == wanted.url && has_wanted_tags).then_some(link)
+    }
+
     /// Why `new` can't be inserted, if its name or its link key is taken.
     fn conflict(&self, new: &NewLink) -> Option<CreateOutcome> {
-        let (domain, codes) = (new.neighbours(), new.codes.as_deref());
-        if new.alias.as_ref().is_some_and(|alias| self.holder(alias, domain).is_some())
-            || codes.and_then(|codes| self.answering(codes.key_of_alias?, domain)).is_some()
-        {
-            Some(CreateOutcome::AliasTaken)
-        } else if self.links.contains_key(&new.key) || codes.is_some_and(|it| self.holder(&it.own, domain).is_some()) {
-            Some(CreateOutcome::KeyTaken)
-        } else if new.parents.iter().any(|parent| self.is_foreign(parent, new)) {
-            Some(CreateOutcome::BelowOtherLink)
-        } else {
-            new.forms.iter().any(|form| self.is_taken(form, new)).then_some(CreateOutcome::SimilarAliasTaken)
+        let domain = new.neighbours();
+        let codes = new.codes.as_deref();
+        let is_alias_taken = new.alias.as_ref().is_some_and(|alias| self.holder(alias, domain).is_some());
+        let is_alias_a_links_code = codes.and_then(|codes| self.answering(codes.key_of_alias?, domain)).is_some();
+        if is_alias_taken || is_alias_a_links_code {
+            return Some(CreateOutcome::AliasTaken);
         }
+        let is_code_taken = codes.is_some_and(|codes| self.holder(&codes.own, domain).is_some());
+        if self.links.contains_key(&new.key) || is_code_taken {
+            return Some(CreateOutcome::KeyTaken);
+        }
+        if new.parents.iter().any(|parent| self.is_foreign(parent, new)) {
+            return Some(CreateOutcome::BelowOtherLink);
+        }
+        new.forms.iter().any(|form| self.is_taken(form, new)).then_some(CreateOutcome::SimilarAliasTaken)
     }
 
     /// Adds a row to `inserts`: a link, or a *pointer* (an additional name of a link). Marks its link key and names as
@@ -161,7 +177,8 @@ impl Existing {
     fn insert<'a>(&mut self, new: &'a NewLink, hash: Option<i64>, inserts: &mut Inserts<'a>) {
         inserts.links.push((new, hash));
         self.add_link(new.link());
-        let (domain, forms) = (new.place.domain(), new.forms.iter().filter(|form| form.is_stored));
+        let domain = new.place.domain();
+        let forms = new.forms.iter().filter(|form| form.is_stored);
         for name in own_names(new).chain(forms.map(|form| &form.name)) {
             if self.holder(name, new.neighbours()).is_none() {
                 let stored = name.on(domain);
@@ -175,7 +192,10 @@ impl Existing {
     /// domain, that can be an older link of the first domain.
     fn holder(&self, name: &Alias, names: NameSet) -> Option<&Link> {
         let find = |stored: &Alias| self.answering(*self.aliases.get(stored)?, names);
-        find(name).or_else(|| names.domain.and_then(|_| find(&name.on(names.domain))))
+        match find(name) {
+            None if names.domain.is_some() => find(&name.on(names.domain)),
+            on_first_domain => on_first_domain,
+        }
     }
 
     /// The row of `links` with this link key, if its name is valid on the domain that `names` describes.
@@ -212,7 +232,11 @@ impl Existing {
         let nonce = self.in_doubt.get(&new.key)?;
         let link = self.links.get(&new.key)?;
         let is_own = *nonce == new.nonce && link.owner == new.owner && link.created_at == new.created_at;
-        (is_own && self.in_doubt.remove(&new.key).is_some()).then(|| link.clone())
+        if !is_own {
+            return None;
+        }
+        self.in_doubt.remove(&new.key);
+        Some(link.clone())
     }
 
     fn replay(&self, new: &NewLink) -> Option<CreateOutcome> {

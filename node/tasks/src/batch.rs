@@ -151,14 +151,17 @@ async fn run<I, O, W, F>(
     let mut next = Vec::new();
     let mut is_open = true;
     // How many requests the next batch waits for, and until when.
-    let (mut expected, mut until) = (0, Instant::now());
+    let mut expected = 0;
+    let mut until = Instant::now();
     loop {
         let are_many = next.len() >= WORTH_A_BATCH;
         let are_all = next.len() >= expected.min(LARGEST_BATCH) || !is_open;
-        let can_start = (are_all && in_progress.is_empty()) || (are_many && in_progress.len() < max_concurrent);
-        if can_start && !next.is_empty() {
-            let begun = (next.len(), Instant::now());
-            in_progress.push(carry_out(std::mem::take(&mut next), &work).map(move |()| begun));
+        let can_start_alone = are_all && in_progress.is_empty();
+        let can_start_beside = are_many && in_progress.len() < max_concurrent;
+        if (can_start_alone || can_start_beside) && !next.is_empty() {
+            let size = next.len();
+            let began = Instant::now();
+            in_progress.push(carry_out(std::mem::take(&mut next), &work).map(move |()| (size, began)));
             expected = 0;
         }
         if !is_open && in_progress.is_empty() {
@@ -169,7 +172,8 @@ async fn run<I, O, W, F>(
         tokio::select! {
             received = queue.recv_many(&mut next, room), if is_open && room > 0 => is_open = received > 0,
             Some((size, began)) = in_progress.next() => if !longest_pause.is_zero() {
-                (expected, until) = (size + next.len(), Instant::now() + began.elapsed().min(longest_pause));
+                expected = size + next.len();
+                until = Instant::now() + began.elapsed().min(longest_pause);
             },
             () = async { sleep_until(until).await }, if expected > 1 => expected = 0,
             () = stop.cancelled(), if !queue.is_closed() => queue.close(),

@@ -41,15 +41,15 @@ use self::overwrites::Overwrites;
 pub(super) use self::overwrites::Precondition;
 use self::queue::{Answer, Queue, Waiting};
 use self::windows::Windows;
-use super::super::disk::{MemberDisk, STALLED_AFTER};
-use super::super::options::GroupOptions;
-use super::super::state_machine::{Raft, StateMachine};
-use super::super::types::{CommittedLeaderId, Proposal};
 use super::stamps::Stamps;
 use super::survey::Survey;
+use crate::disk::{MemberDisk, STALLED_AFTER};
 use crate::metrics::MemberMetrics;
+use crate::options::GroupOptions;
 use crate::ports::clock::Clock;
+use crate::state_machine::{Raft, StateMachine};
 use crate::trail::Position;
+use crate::types::{CommittedLeaderId, Proposal};
 
 /// Writes commands to the log in batches.
 #[derive(Debug)]
@@ -166,7 +166,8 @@ impl Proposer {
         }
         let waiting = self.disk.waiting();
         let is_stalled = waiting > STALLED_AFTER;
-        if !self.is_stalled.swap(is_stalled, Ordering::Relaxed) && is_stalled {
+        let was_stalled = self.is_stalled.swap(is_stalled, Ordering::Relaxed);
+        if is_stalled && !was_stalled {
             tracing::error!(?waiting, "the disk doesn't answer; commands are refused until it does");
         }
         if is_stalled { Err(Failure::NotAppended(ProposalError::Stalled(waiting))) } else { Ok(()) }
@@ -182,7 +183,8 @@ impl Proposer {
     ) -> Result<(u64, oneshot::Receiver<Answer>), Failure> {
         // A member that doesn't lead refuses the command immediately.
         self.check_leading()?;
-        if let Some(age) = Some(self.uncommitted_for()).filter(|age| *age > self.submit_timeout) {
+        let age = self.uncommitted_for();
+        if age > self.submit_timeout {
             return Err(Failure::NotAppended(ProposalError::Uncommitted(age)));
         }
         let bytes = commands.iter().map(|command| command.encode().len()).sum();
@@ -191,7 +193,8 @@ impl Proposer {
         queue.ticket += 1;
         let ticket = queue.ticket;
         queue.waiting.push_back(Waiting { ticket, commands, precondition, bytes, answer });
-        if !mem::replace(&mut queue.in_progress, true) {
+        if !queue.in_progress {
+            queue.in_progress = true;
             drop(queue);
             tokio::spawn(self.tasks.track_future(Arc::clone(self).commit_queue()));
         }
@@ -201,10 +204,15 @@ impl Proposer {
     /// Commits the waiting commands, entry by entry, until none is left.
     async fn commit_queue(self: Arc<Self>) {
         while let Some(taken) = self.take() {
-            let (term, mut commands) = (self.leading(), Vec::new());
-            let (mut callers, mut outdated) = (Vec::new(), Vec::new());
-            // IDs for a caller that has hung up would only become a gap.
-            for waiting in taken.into_iter().filter(|waiting| !waiting.answer.is_closed()) {
+            let term = self.leading();
+            let mut commands = Vec::new();
+            let mut callers = Vec::new();
+            let mut outdated = Vec::new();
+            for waiting in taken {
+                // IDs for a caller that has hung up would only become a gap.
+                if waiting.answer.is_closed() {
+                    continue;
+                }
                 if let Err(setting) = self.admit(&waiting) {
                     outdated.push((waiting.answer, setting));
                 } else {
@@ -257,7 +265,8 @@ impl Proposer {
                 return answer.unwrap_or(Err(Failure::Unknown(ProposalError::NoReply)));
             }
             let error = ProposalError::Deadline(self.submit_timeout);
-            if !mem::replace(&mut is_late, true) {
+            if !is_late {
+                is_late = true;
                 tracing::warn!(%error, "a command was not committed in time");
             }
             if self.leading() != term {
@@ -284,9 +293,9 @@ impl Proposer {
         if commands.is_empty() && plan.needs_confirmation() {
             self.confirm(term).await?;
         }
-        let replies = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
-        let mut replies = replies.into_iter();
-        let replies = held_back.into_iter().filter_map(|reply| reply.or_else(|| replies.next()));
+        let committed = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
+        let mut committed = committed.into_iter();
+        let replies = held_back.into_iter().filter_map(|reply| reply.or_else(|| committed.next()));
         Ok(self.windows.lock().answer(&plan, replies))
     }
 
@@ -313,7 +322,8 @@ impl Proposer {
     /// Removes the commands that exceed the rate limit for IDs ([`Pace`]). Returns the reply to each command that was
     /// removed, and `None` for each other one.
     fn hold_back(&self, term: u64, commands: &mut Vec<Command>) -> Vec<Option<Reply>> {
-        let (now, mut replies) = (self.clock.monotonic(), Vec::with_capacity(commands.len()));
+        let now = self.clock.monotonic();
+        let mut replies = Vec::with_capacity(commands.len());
         self.state.read(|replica| {
             let mut pace = self.pace.lock();
             // Discard the rate limiter of an earlier term, because other leaders may have granted IDs since.
@@ -364,11 +374,14 @@ impl Proposer {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let leads = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
+        if !leads {
+            return None;
+        }
         let term = metrics.current_term;
         // A leader's term begins with an entry of its own. Until that is applied, the clock in the state may be behind
         // the timestamps of an earlier leader.
-        let applied = || self.state.read(|replica| replica.last_applied.as_ref().map(|id| id.leader_id.term));
-        (leads && applied() == Some(term)).then_some(term)
+        let applied_term = self.state.read(|replica| replica.last_applied.as_ref().map(|id| id.leader_id.term));
+        (applied_term == Some(term)).then_some(term)
     }
 
     fn check_leading(&self) -> Result<u64, Failure> {

@@ -54,8 +54,10 @@ impl Routes {
     /// Redirects if this needs nothing but the node's memory. Otherwise, the request stays unchanged and nothing is
     /// counted.
     pub(super) fn redirect(&self, request: &mut Request<Incoming>, peer: SocketAddr) -> Option<Response> {
-        let api =
-            self.links.as_deref().filter(|_| request.method() == Method::GET && !yourls::is_call(request.uri()))?;
+        let api = self.links.as_deref()?;
+        if request.method() != Method::GET || yourls::is_call(request.uri()) {
+            return None;
+        }
         let started = api.clock.monotonic();
         let redirect = follow::from_memory(api, request.uri(), request.headers(), peer.ip())?;
         let exchange = Exchange::begin(api, FOLLOW, request, started);
@@ -69,7 +71,8 @@ impl Routes {
     pub(super) fn answer(&self, mut request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
         // Only the router adds the headers for CORS.
         let needs_router = request.headers().contains_key(header::ORIGIN);
-        if let Some(api) = self.ids.as_deref().filter(|_| !needs_router)
+        if !needs_router
+            && let Some(api) = self.ids.as_deref()
             && let Some(for_ids) = ForIds::recognize(api, &request)
         {
             return match for_ids.reserved_id(api, &mut request) {
@@ -79,7 +82,7 @@ impl Routes {
         }
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
-        if let Some(api) = self.links.as_ref().filter(|_| !needs_router) {
+        if !needs_router && let Some(api) = &self.links {
             match (request.method(), request.uri().path()) {
                 (&Method::POST, LINKS) => return call(links::create_link, LINKS, api, request),
                 (&Method::GET, path) if is_simple_name(path) && path != yourls::PATH => {
@@ -88,9 +91,9 @@ impl Routes {
                 _ => {}
             }
         }
-        match self.links.as_ref().filter(|api| may_be_given_out(api, &request)) {
-            Some(api) => Box::pin(self.follow_or_route(api, request)),
-            None => self.route(request),
+        match &self.links {
+            Some(api) if may_be_given_out(api, &request) => Box::pin(self.follow_or_route(api, request)),
+            _ => self.route(request),
         }
     }
 
@@ -101,7 +104,8 @@ impl Routes {
     /// Follows the link with this path if there is one, and otherwise serves Stint's own page. A failed lookup is
     /// treated as a link, so the visitor gets the error instead of the wrong page.
     async fn follow_or_route(&self, api: &Arc<Api>, request: Request<Body>) -> Response {
-        let (host, uri) = (hosts::of(api, &request).to_vec(), request.uri().clone());
+        let host = hosts::of(api, &request).to_vec();
+        let uri = request.uri().clone();
         let finding = api.resolve.locate_at(&api.short_domains, &host, uri.path().trim_matches(['/', '+']));
         let is_free = matches!(tokio::time::timeout(api.settings.request_timeout, finding).await, Ok(Ok(None)));
         if is_free {
@@ -121,16 +125,19 @@ impl ForIds {
         let next_of = match (request.method(), request.uri().path()) {
             (&Method::POST, IDS) => None,
             (&Method::POST, path) if request.body().is_end_stream() && request.uri().query().is_none() => {
-                Some(path.strip_prefix("/api/v1/namespaces/")?.strip_suffix("/next")?.parse().ok()?)
+                let name = path.strip_prefix("/api/v1/namespaces/")?.strip_suffix("/next")?;
+                Some(name.parse().ok()?)
             }
             _ => return None,
         };
-        Some(Self { sender: Authenticated::from_memory(api, request.headers())?.permit().ok()?, next_of })
+        let sender = Authenticated::from_memory(api, request.headers())?.permit().ok()?;
+        Some(Self { sender, next_of })
     }
 
     /// Answers with one reserved ID from memory. That can neither wait nor fail, so the middleware is skipped.
     fn reserved_id(&self, api: &IdApi, request: &mut Request<Incoming>) -> Option<Response> {
-        let (namespace, started) = (self.next_of.as_ref()?, api.clock.monotonic());
+        let namespace = self.next_of.as_ref()?;
+        let started = api.clock.monotonic();
         let id = api.ids.next_from_memory(&self.sender, namespace)?;
         let exchange = Exchange::begin(api, NEXT_ID, request, started);
         let mut response = ids::next::with_id(id, std::mem::take(request.headers_mut()));
@@ -142,7 +149,8 @@ impl ForIds {
     fn answer(self, api: &IdApi, mut request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
         let Self { sender, next_of } = self;
         let client = Client::at(api.clients.address(peer.ip(), request.headers()));
-        let layers = Layers::begin(api, if next_of.is_some() { NEXT_ID } else { IDS }, &mut request, Some(client));
+        let route = if next_of.is_some() { NEXT_ID } else { IDS };
+        let layers = Layers::begin(api, route, &mut request, Some(client));
         let headers = std::mem::take(request.headers_mut());
         let body = request.into_body();
         Box::pin(layers.around(async move {

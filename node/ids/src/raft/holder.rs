@@ -51,8 +51,10 @@ impl Holder {
 
     /// Requests a block with the current request number.
     async fn request_block(&self, want: u64) -> Result<Grant, NoBlock> {
-        let (namespace, label) = (self.namespace.clone(), self.context.options.label.clone());
-        let (holder, request) = (self.id, self.request);
+        let namespace = self.namespace.clone();
+        let label = self.context.options.label.clone();
+        let holder = self.id;
+        let request = self.request;
         let command = if let Some(fingerprint) = self.fingerprint {
             Command::GrantScrambled { namespace, want, holder, label, request, fingerprint }
         } else {
@@ -94,7 +96,8 @@ impl BlockSource for Holder {
     /// same block, and there is no gap.
     async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock> {
         let answer = self.request_block(want).await;
-        if matches!(answer, Ok(_) | Err(NoBlock::Ended(_))) {
+        let is_answered = matches!(answer, Ok(_) | Err(NoBlock::Ended(_)));
+        if is_answered {
             self.request += 1;
         }
         let grant = answer?;
@@ -105,7 +108,10 @@ impl BlockSource for Holder {
 
     fn is_last(&self, block: IdRange, wanted: u64) -> bool {
         let wanted = wanted.min(MAX_IDS_AT_ONCE);
-        self.stock.as_ref().map_or(block.len() < wanted, |stock| stock.ends_with(block.len(), wanted))
+        match &self.stock {
+            Some(stock) => stock.ends_with(block.len(), wanted),
+            None => block.len() < wanted,
+        }
     }
 
     fn is_one_of_many(&self) -> bool {

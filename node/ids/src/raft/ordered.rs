@@ -42,13 +42,13 @@ type Outcome = Result<Option<Reply>, IdError>;
 impl OrderedIds {
     /// Starts the tasks that send the calls.
     pub(super) fn start(spawn: &dyn Spawn) -> Self {
-        let [usual, compact] = ["ordered IDs", "compact IDs"].map(|name| {
+        let start_queue = |name| {
             let work = async |requests: Vec<Request>| Ok(send(&requests).await);
             let (queue, worker) = Batcher::gathering(spawn.stopping(), LONGEST_PAUSE, work);
             spawn.spawn(name, Box::pin(worker));
             queue
-        });
-        Self { usual, compact }
+        };
+        Self { usual: start_queue("ordered IDs"), compact: start_queue("compact IDs") }
     }
 
     /// Takes exactly `count` consecutive counters of the namespace of `source`.
@@ -77,7 +77,11 @@ async fn send(requests: &[Request]) -> Vec<Outcome> {
     }
     let groups = group(requests);
     let counts = |group: &[usize]| group.iter().map(|&at| requests[at].count).collect::<Vec<_>>();
-    let commands = groups.iter().map(|group| requests[group[0]].source.command(counts(group).iter().sum())).collect();
+    let command_of = |group: &[usize]| {
+        let source = &requests[group[0]].source;
+        source.command(counts(group).iter().sum())
+    };
+    let commands = groups.iter().map(|group| command_of(group)).collect();
     let answers = context.allocator.submit_all(commands).await;
     if answers.iter().any(Result::is_ok) {
         context.breaker.reset();
@@ -95,10 +99,12 @@ async fn send(requests: &[Request]) -> Vec<Outcome> {
 
 /// The indexes of the requests that share each command.
 fn group(requests: &[Request]) -> Vec<Vec<usize>> {
-    let (mut groups, mut group_of) = (Vec::<Vec<usize>>::new(), HashMap::new());
+    let mut groups: Vec<Vec<usize>> = Vec::new();
+    let mut group_of_source = HashMap::new();
     for (at, request) in requests.iter().enumerate() {
         let new = groups.len();
-        let group = if request.is_alone { new } else { *group_of.entry(Arc::as_ptr(&request.source)).or_insert(new) };
+        let source = Arc::as_ptr(&request.source);
+        let group = if request.is_alone { new } else { *group_of_source.entry(source).or_insert(new) };
         match groups.get_mut(group) {
             Some(group) => group.push(at),
             None => groups.push(vec![at]),
@@ -118,12 +124,15 @@ fn share(answer: Result<Reply, CoordinationError>, counts: &[u64]) -> Vec<Outcom
             };
             counts.iter().map(cut).collect()
         }
-        Ok(Reply::Refused(refusal))
-            if counts.len() > 1 && !matches!(refusal, Refusal::OtherPeriod { .. } | Refusal::Paused(_)) =>
-        {
+        Ok(Reply::Refused(refusal)) if counts.len() > 1 && may_depend_on_count(&refusal) => {
             counts.iter().map(|_| Ok(None)).collect()
         }
         Ok(reply) => counts.iter().map(|_| Ok(Some(reply.clone()))).collect(),
         Err(error) => error.repeated().take(counts.len()).map(|error| Err(error.into())).collect(),
     }
+}
+
+/// Whether a request for fewer IDs might have succeeded.
+const fn may_depend_on_count(refusal: &Refusal) -> bool {
+    !matches!(refusal, Refusal::OtherPeriod { .. } | Refusal::Paused(_))
 }

@@ -24,10 +24,13 @@ impl CreateLinks {
         if let Some(link) = Box::pin(self.insert_with_former_names(&new, &request)).await? {
             return Ok(CreatedLink { link: Arc::new(link), created: true });
         }
-        let mut created = match (new.content.clone(), self.insert(new, &request).await) {
+        let content = new.content.clone();
+        let inserted = self.insert(new, &request).await;
+        let mut created = match (content, inserted) {
             (Some(content), Err(CreateError::AliasTaken(alias))) => {
                 let existing = self.use_existing(&alias, content, &request).await?;
-                Box::pin(self.add_missing_names(existing.ok_or(CreateError::AliasTaken(alias))?, &request)).await?
+                let existing = existing.ok_or(CreateError::AliasTaken(alias))?;
+                Box::pin(self.add_missing_names(existing, &request)).await?
             }
             (_, outcome) => outcome?,
         };
@@ -56,7 +59,9 @@ impl CreateLinks {
         let code = self.code(new.key);
         let all = former_codes.iter().chain(drawn_code.iter().filter(|drawn| **drawn != code));
         let names: IndexSet<&Alias> = all.filter(|name| Some(*name) != request.alias.as_ref()).collect();
-        if !request.is_bulk || !new.pointers.is_empty() || !(1..=max_former_codes(*by_admin)).contains(&names.len()) {
+        let names_fit = (1..=max_former_codes(*by_admin)).contains(&names.len());
+        let has_other_names = !new.pointers.is_empty();
+        if !request.is_bulk || has_other_names || !names_fit {
             return Ok(None);
         }
         let mut new = new.clone();
@@ -91,12 +96,8 @@ impl CreateLinks {
                 self.check_names_are_listed(&link, alias, request)?;
                 let rename = Rename { to: alias.clone(), code: self.code(link.key) };
                 let edit = Edit::Reclaim { content, rename, now: self.now() };
-                match self
-                    .edits
-                    .make(Editor::unknown(link.owner, self.now()), &link, edit)
-                    .await
-                    .map_err(CreateError::Store)?
-                {
+                let editor = Editor::unknown(link.owner, self.now());
+                match self.edits.make(editor, &link, edit).await.map_err(CreateError::Store)? {
                     Err(EditRefusal::TooManyNames(limit)) => Err(CreateError::TooManyNames(limit)),
                     Err(EditRefusal::InBin) => Err(CreateError::InBin(alias.clone())),
                     reclaimed => Ok(reclaimed.ok().map(|link| CreatedLink { link, created: true })),
@@ -115,10 +116,14 @@ impl CreateLinks {
         request: &CreateRequest,
     ) -> Result<(), CreateError> {
         let shown = link.alias.clone().unwrap_or_else(|| self.code(link.key));
-        let (listed, drawn) =
-            (request.names(), request.restored.as_ref().and_then(|restored| restored.drawn_code.as_ref()));
-        let needed = [&shown].into_iter().chain(link.naming.former_codes.iter().filter(|_| request.confirms_each_name));
+        let listed = request.names();
+        let drawn = request.restored.as_ref().and_then(|restored| restored.drawn_code.as_ref());
+        let mut needed = vec![&shown];
+        if request.confirms_each_name {
+            needed.extend(link.naming.former_codes.iter());
+        }
         let unlisted: Vec<_> = needed
+            .into_iter()
             .filter(|name| !listed.contains(name) && drawn != Some(name))
             .map(|name| format!("`{name}`"))
             .collect();
@@ -165,7 +170,10 @@ impl CreateLinks {
         let Some(Located { link, rest_at: None, .. }) = self.resolve.locate(names, &name).await? else {
             return Ok(None);
         };
-        let Some(content) = link.content.clone().filter(|_| !self.targets.blocks(&link)) else { return Ok(None) };
+        let Some(content) = link.content.clone() else { return Ok(None) };
+        if self.targets.blocks(&link) {
+            return Ok(None);
+        }
         if link.owner == request.owner && link.owner != OwnerId::ANONYMOUS {
             return Ok(Some(CreatedLink { link, created: false }));
         }
@@ -221,10 +229,14 @@ impl CreateLinks {
         let name = alias.as_str();
         let above = name.match_indices('/').map(|(slash, _)| Alias::from_stored(name[..slash].to_owned()));
         let similar = above.flat_map(|parent| [parent.look_alike_form(), parent.caseless_form(), parent]);
-        let places = |name: Alias| {
+        let mut parents = Vec::new();
+        for name in similar {
             let key = self.codec.key(name.as_str());
-            key.map(Parent::Key).into_iter().chain((key.is_none() || domain.is_some()).then_some(Parent::Name(name)))
-        };
-        similar.flat_map(places).collect()
+            parents.extend(key.map(Parent::Key));
+            if key.is_none() || domain.is_some() {
+                parents.push(Parent::Name(name));
+            }
+        }
+        parents
     }
 }

@@ -77,12 +77,14 @@ impl Windows {
         let mut planned = BTreeMap::<NamespaceName, (u64, u64)>::new();
         let mut step_for = |command: &mut Command| {
             let Command::Take { namespace, count: count @ 1.. } = command else { return Step::Commit };
-            let (window, largest) = (self.open.get(namespace), self.largest_for(state, namespace));
+            let window = self.open.get(namespace);
+            let largest = self.largest_for(state, namespace);
             let is_changed = || changes.contains(&Change::OfAll) || changes.contains(&Change::Of(namespace.clone()));
             if window.is_none() && (largest == 0 || is_changed()) {
                 return Step::Commit;
             }
-            let (Window { next, end, issued }, wanted) = (window.copied().unwrap_or_default(), *count);
+            let Window { next, end, issued } = window.copied().unwrap_or_default();
+            let wanted = *count;
             let (left, added) = planned.entry(namespace.clone()).or_insert((end - next, 0));
             if wanted <= *left {
                 *left -= wanted;
@@ -143,9 +145,12 @@ impl Windows {
 
     /// The window of a namespace, for the leader of `term`.
     pub(in crate::group) fn status(&self, term: u64, state: &State, name: &NamespaceName) -> WindowStatus {
-        let window = self.open.get(name).filter(|it| self.term == term && !self.must_close && it.next < it.end);
         let mut status = WindowStatus::default();
-        (status.largest, status.next) = (self.largest_for(state, name), window.map(|window| window.next));
+        status.largest = self.largest_for(state, name);
+        let windows_are_valid = self.term == term && !self.must_close;
+        if windows_are_valid && let Some(window) = self.open.get(name) {
+            status.next = (window.next < window.end).then_some(window.next);
+        }
         status
     }
 
@@ -163,11 +168,17 @@ impl Windows {
 
     /// The size of the largest window that a namespace may have.
     fn largest_for(&self, state: &State, name: &NamespaceName) -> u64 {
-        if self.largest == 0 || !state.is_ordered(name) || state.is_compact(name) || state.shape(name).is_some() {
+        if self.largest == 0 {
             return 0;
         }
-        let roomy = state.namespace(name).filter(|it| it.spec.counter_limit().saturating_sub(it.floor) > FEW_IDS);
-        roomy.filter(|it| it.spec.quota.is_none()).map_or(0, |it| it.spec.max_block.min(self.largest))
+        let is_plainly_ordered = state.is_ordered(name) && !state.is_compact(name) && state.shape(name).is_none();
+        if !is_plainly_ordered {
+            return 0;
+        }
+        let Some(namespace) = state.namespace(name) else { return 0 };
+        let left = namespace.spec.counter_limit().saturating_sub(namespace.floor);
+        let can_spare_gaps = left > FEW_IDS && namespace.spec.quota.is_none();
+        if can_spare_gaps { namespace.spec.max_block.min(self.largest) } else { 0 }
     }
 }
 

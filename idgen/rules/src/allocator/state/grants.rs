@@ -82,21 +82,27 @@ impl State {
     /// longest and the oldest grant.
     pub(super) fn forget(&mut self) {
         for _ in 0..MAX_FORGOTTEN_PER_ENTRY {
-            let gone = self.holders.longest_silent().filter(|&(seen_ms, _)| {
-                self.clock_ms.saturating_sub(seen_ms) >= HOLDER_TTL_MS || self.holders.len() > MAX_HOLDERS
-            });
-            let oldest = || self.records.oldest_live().filter(|_| self.records.live_len() > MAX_LIVE_GRANTS);
-            if let Some((_, holder)) = gone {
+            if let Some(holder) = self.holder_to_forget() {
                 match self.holders.first_held(holder) {
                     Some(grant) => self.mark_lost(grant),
                     None => self.holders.forget(holder),
                 }
-            } else if let Some(grant) = oldest() {
+            } else if self.records.live_len() > MAX_LIVE_GRANTS
+                && let Some(grant) = self.records.oldest_live()
+            {
                 self.mark_lost(grant);
             } else {
                 return;
             }
         }
+    }
+
+    /// The holder that was silent longest, if that is too long, or there are too many holders.
+    fn holder_to_forget(&self) -> Option<HolderId> {
+        let (seen_ms, holder) = self.holders.longest_silent()?;
+        let has_expired = self.clock_ms.saturating_sub(seen_ms) >= HOLDER_TTL_MS;
+        let are_too_many = self.holders.len() > MAX_HOLDERS;
+        (has_expired || are_too_many).then_some(holder)
     }
 
     fn mark_lost(&mut self, id: GrantId) {

@@ -2,6 +2,7 @@
 
 mod decision;
 mod options;
+mod outcome;
 mod social;
 
 use std::net::{IpAddr, SocketAddr};
@@ -19,6 +20,7 @@ use stint_clicks::{AgentKind, Target, Visit};
 use stint_model::domain::alias::{Alias, trim_punctuation};
 use stint_model::domain::link::Link;
 use stint_model::domain::rate::Client;
+use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::resolve::{Follow, Located, retry_if_changed};
@@ -28,6 +30,7 @@ use utoipa::ToSchema;
 
 use self::decision::{Decision, Screened, Wish, decide};
 use self::options::{check_password, counted_query, destination};
+use self::outcome::{count, explained, found_in, refuse};
 use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
@@ -39,7 +42,6 @@ use crate::http::limits::Sender;
 use crate::http::state::Api;
 use crate::http::visitor_limits::admit;
 use crate::http::visitors::{agent, is_scan_marker, named_country, origin, profile, restore_origin, wants_json};
-use crate::problem::PageData;
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
 /// target takes effect immediately.
@@ -180,9 +182,14 @@ pub(crate) async fn unlock(State(api): State<Arc<Api>>, request: Request) -> Res
 /// [`follow`] handles.
 pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
     let newest = api.short_domains.newest();
-    let names = newest.map(|_| api.short_domains.names_of_request(hosts::requested(api, uri, headers, Some(peer))));
-    let link = api.resolve.in_memory(names.unwrap_or_default(), newest, uri.path().strip_prefix('/')?)?;
-    let (screened, now) = (Screened::new(headers, None).ok()?, UnixMs::from_clock(api.clock.unix_ms()));
+    let names = if newest.is_some() {
+        api.short_domains.names_of_request(hosts::requested(api, uri, headers, Some(peer)))
+    } else {
+        NameSet::default()
+    };
+    let link = api.resolve.in_memory(names, newest, uri.path().strip_prefix('/')?)?;
+    let screened = Screened::new(headers, None).ok()?;
+    let now = UnixMs::from_clock(api.clock.unix_ms());
     let Decision::Redirect(to) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
         return None;
     };
@@ -193,14 +200,9 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
         admit(api, Some(Extension(sender))).now_or_never()?.ok()?;
     }
     api.link_metrics.found_in_l1.increment(1);
-    let (target, target_query) = (Target::Link(Arc::clone(&link)), to.query());
-    record(
-        api,
-        Visit { at: now, target, target_query, is_person: true, is_scan: false, profile: None },
-        headers,
-        uri,
-        Some(peer),
-    );
+    let target = Target::Link(Arc::clone(&link));
+    let visit = Visit { at: now, target, target_query: to.query(), is_person: true, is_scan: false, profile: None };
+    record(api, visit, headers, uri, Some(peer));
     Some(redirect)
 }
 
@@ -240,8 +242,8 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let name = percent_decode_str(name).decode_utf8_lossy();
     let visit = Attempt { api, request, host, name: trim_punctuation(&name), is_preview, now };
     let Some(Located { link, tier, .. }) = located else { return Err(visit.miss(&Follow::Missing)) };
-    let wish =
-        if is_preview || !rest.is_empty() || request.method == Method::POST { Wish::More } else { Wish::Redirect };
+    let is_plain_visit = !is_preview && rest.is_empty() && request.method != Method::POST;
+    let wish = if is_plain_visit { Wish::Redirect } else { Wish::More };
     match decide(screened, wish, &link, now, |link| api.targets.blocks(link)) {
         Decision::Redirect(url) => {
             found_in(api, tier).increment(1);
@@ -286,10 +288,10 @@ impl Attempt<'_> {
     async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
         let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
         // If a link has a visit limit, bots get the confirmation page, so that they don't use up visits.
-        let may_use_up = link.content.as_ref().is_some_and(|content| content.limit.is_none())
-            || is_confirmed(uri)
-            || link.options().password_hash.is_some()
-            || (!api.settings.confirm_limited && agent(headers).kind != AgentKind::Bot);
+        let is_unlimited = link.content.as_ref().is_some_and(|content| content.limit.is_none());
+        let is_deliberate = || is_confirmed(uri) || link.options().password_hash.is_some();
+        let is_trusted = || !api.settings.confirm_limited && agent(headers).kind != AgentKind::Bot;
+        let may_use_up = is_unlimited || is_deliberate() || is_trusted();
         let uses_up = may_use_up && *method != Method::HEAD;
         let repeatable = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
         let follow = api.resolve.follow(link, tier, uses_up && !repeatable).await;
@@ -301,16 +303,12 @@ impl Attempt<'_> {
         }
         count(api, Some(&follow));
         if limited && !may_use_up {
-            return Ok(Some(message::confirm(
-                &self.visitor(),
-                uri.query(),
-                link.options().forward_query,
-                origin(headers),
-            )));
+            let page = message::confirm(&self.visitor(), uri.query(), link.options().forward_query, origin(headers));
+            return Ok(Some(page));
         }
         let options = link.options();
-        let mut response =
-            Redirect::new(api, url, !limited && options.password_hash.is_none())?.into_response(HeaderMap::new());
+        let may_store = !limited && options.password_hash.is_none();
+        let mut response = Redirect::new(api, url, may_store)?.into_response(HeaderMap::new());
         if let Some(status) = options.redirect_status {
             *response.status_mut() = StatusCode::from_u16(status.get()).expect("it is 301 to 308");
         }
@@ -355,7 +353,8 @@ impl Attempt<'_> {
         if !self.is_preview {
             count(self.api, Some(missed));
             // Skip names like `wp-login.php`: scanners would push people's typos out of the missing-code statistics.
-            if *missed == Follow::Missing && !self.name.contains(['.', '/']) && self.name.parse::<Alias>().is_ok() {
+            let may_be_typo = || !self.name.contains(['.', '/']) && self.name.parse::<Alias>().is_ok();
+            if *missed == Follow::Missing && may_be_typo() {
                 let host = self.api.short_domains.of_request(self.host).map(|domain| format!("{}/", domain.host));
                 self.record(Target::Missing((host.unwrap_or_default() + self.name).into()), "");
             }
@@ -388,8 +387,10 @@ fn is_confirmed(uri: &Uri) -> bool {
 
 /// The visitor's original referrer, which the confirmation page passes on in `continue_from`.
 fn confirmed_from(uri: &Uri) -> Option<String> {
-    let query = uri.query().filter(|_| is_confirmed(uri))?;
-    let pair = query.split('&').find(|pair| pair.starts_with(CONTINUE_FROM))?;
+    if !is_confirmed(uri) {
+        return None;
+    }
+    let pair = uri.query()?.split('&').find(|pair| pair.starts_with(CONTINUE_FROM))?;
     form_urlencoded::parse(pair.as_bytes()).next().map(|(_, origin)| origin.into_owned())
 }
 
@@ -425,56 +426,4 @@ impl Redirect {
         *response.headers_mut() = headers;
         response
     }
-}
-
-fn count(api: &Api, follow: Option<&Follow>) {
-    let metrics = &api.link_metrics;
-    match follow {
-        Some(Follow::To { tier, .. }) => found_in(api, *tier),
-        Some(Follow::Missing) => &metrics.missing,
-        Some(Follow::Disabled(_) | Follow::Scheduled(_) | Follow::Expired(_) | Follow::Deleted | Follow::UsedUp) => {
-            &metrics.gone
-        }
-        None => &metrics.failed,
-    }
-    .increment(1);
-}
-
-fn found_in(api: &Api, tier: Tier) -> &metrics::Counter {
-    let metrics = &api.link_metrics;
-    match tier {
-        Tier::L1 => &metrics.found_in_l1,
-        Tier::L2 => &metrics.found_in_l2,
-        Tier::Replica => &metrics.found_on_replica,
-        Tier::Primary => &metrics.found_on_primary,
-        Tier::Store => &metrics.found_in_store,
-    }
-}
-
-fn refuse(missed: &Follow, path: &str) -> Problem {
-    match missed {
-        Follow::Deleted => explained(ProblemKind::LinkDeleted),
-        Follow::Disabled(disabled) => {
-            let kind = if disabled.is_legal() { ProblemKind::LinkBlocked } else { ProblemKind::LinkDisabled };
-            let problem = disabled.reason().map_or_else(|| explained(kind), |reason| Problem::new(kind, reason));
-            problem.with_page_data(disabled.reason().map(|reason| PageData::Reason(reason.to_owned())))
-        }
-        Follow::Expired(at) => message::expired(*at),
-        Follow::Scheduled(at) => message::scheduled(*at),
-        Follow::UsedUp => explained(ProblemKind::LinkUsedUp),
-        Follow::To { .. } | Follow::Missing => {
-            let shown: String = path.chars().take(64).collect();
-            let detail = format!("no link has the code `{shown}`; codes are case-sensitive");
-            let problem = Problem::new(ProblemKind::LinkNotFound, detail);
-            // A name that no link can have, such as favicon.ico, doesn't count against the rate limit
-            // on guessing codes.
-            let first = path.split('/').next().unwrap_or_default();
-            if first.parse::<Alias>().is_ok() { problem.guessed() } else { problem }
-        }
-    }
-}
-
-/// A problem whose detail is its general explanation.
-fn explained(kind: ProblemKind) -> Problem {
-    Problem::new(kind, kind.explanation().trim())
 }
