@@ -6,13 +6,14 @@
 
 mod access;
 mod completeness;
+mod renamed;
 
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
 use sqlx::{Executor as _, FromRow as _};
 use stint_model::domain::warning::Warning;
 
 pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere};
-pub(super) use self::completeness::{incomplete, stops_nodes};
+pub(super) use self::completeness::{faults, incomplete};
 use super::connection::code;
 use super::refusal::is_permanent;
 use crate::migrations;

@@ -9,6 +9,7 @@ use sqlx::{FromRow as _, PgConnection};
 use stint_model::domain::warning::Warning;
 
 use super::newest_known;
+use super::renamed::{Definition, indexes_of};
 use crate::migrations;
 use crate::postgres::connection::fetch_unless_locked;
 
@@ -16,7 +17,6 @@ use crate::postgres::connection::fetch_unless_locked;
 const MAX_NAMED: usize = 20;
 /// Without this index, a node can't record the primary's timeline, and so doesn't use it.
 const VITAL: &str = "settings_pkey";
-const NO_START: &str = "no node can start";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -40,17 +40,34 @@ struct Object {
     name: String,
 }
 
+/// What is wrong with a database, as warnings with their cures.
+#[derive(Debug, Default)]
+pub(in crate::postgres) struct Faults {
+    /// The one that makes the database unusable.
+    pub(in crate::postgres) fatal: Option<Warning>,
+    pub(in crate::postgres) others: Vec<Warning>,
+}
+
 /// The objects of the newest schema, each with the version that has created it.
 static EXPECTED: LazyLock<BTreeMap<Object, i64>> = LazyLock::new(|| {
     let mut expected = BTreeMap::new();
-    for migration in migrations::postgres().iter() {
-        let lines: Vec<_> = migration.sql.as_str().lines().filter_map(|line| line.split("--").next()).collect();
-        for object in lines.join("\n").split(';').flat_map(created_by) {
-            expected.entry(object).or_insert(migration.version);
+    for (version, statement) in statements() {
+        for object in created_by(&statement) {
+            expected.entry(object).or_insert(version);
         }
     }
     expected
 });
+
+/// The statements of all migrations, without comments, each with its version.
+fn statements() -> Vec<(i64, String)> {
+    let mut statements = Vec::new();
+    for migration in migrations::postgres().iter() {
+        let lines: Vec<_> = migration.sql.as_str().lines().filter_map(|line| line.split("--").next()).collect();
+        statements.extend(lines.join("\n").split(';').map(|statement| (migration.version, statement.to_owned())));
+    }
+    statements
+}
 
 /// Understands only the statements that the migrations use. A test compares the result with a real database.
 fn created_by(statement: &str) -> Vec<Object> {
@@ -84,26 +101,39 @@ fn referring_column(line: &str) -> Option<&str> {
     line.split_once("REFERENCES")?.0.rsplit("COLUMN").next()?.split_whitespace().next()
 }
 
-/// Whether this warning of [`incomplete`] makes the database unusable.
-pub(in crate::postgres) fn stops_nodes(warning: &Warning) -> bool {
-    warning.problem.starts_with(NO_START)
+/// All [`faults`], the fatal one first.
+pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sqlx::Result<Vec<Warning>> {
+    let Faults { fatal, others } = faults(connection).await?;
+    Ok(fatal.into_iter().chain(others).collect())
 }
 
-/// Warnings with their cures. Other triggers and indexes than Stint's are ignored. Fails with
-/// [`sqlx::Error::Database`] if the table of migrations is locked or missing.
-pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sqlx::Result<Vec<Warning>> {
+/// Other triggers and indexes than Stint's are ignored. Fails with [`sqlx::Error::Database`] if the table of migrations
+/// is locked or missing.
+pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::Result<Faults> {
     let (version, found) = read(connection).await?;
     // A newer release may have dropped something.
     let expected = EXPECTED.iter().filter(|(_, since)| (**since..=newest_known()).contains(&version));
     let faulty = expected.map(|(object, _)| object).filter(|object| found.get(object) != Some(&true));
-    let (broken, missing): (Vec<_>, Vec<_>) = faulty.partition(|object| found.contains_key(object));
+    let (broken, mut missing): (Vec<_>, Vec<_>) = faulty.partition(|object| found.contains_key(object));
+    let renamed = find_renamed(connection, &missing).await?;
+    missing.retain(|object| !renamed.contains_key(object));
+    let mut fatal = None;
     let mut warnings = Vec::new();
-    if !missing.is_empty() {
-        let effect = if missing.iter().any(|it| it.name == VITAL) { NO_START } else { "some features will fail" };
+    if missing.iter().any(|object| object.name == VITAL) {
+        fatal = Some(lacks("no node can start", &missing));
+    } else if !missing.is_empty() {
+        warnings.push(lacks("some features will fail", &missing));
+    }
+    if !renamed.is_empty() {
+        let objects: Vec<_> = renamed.keys().copied().collect();
+        let cures: Vec<_> =
+            renamed.iter().map(|(object, name)| format!("ALTER INDEX {name} RENAME TO {};", object.name)).collect();
         warnings.push(Warning::new(
-            format!("{effect}, because the database lacks {}", describe(&missing, [""; 3])),
-            "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
-             restore\" in docs/running/backup.md",
+            format!(
+                "a later migration may fail, because the database has {}",
+                describe(&objects, ["", "renamed ", ""])
+            ),
+            format!("run `{}` as the owner of the tables", cures.join(" ")),
         ));
     }
     if !broken.is_empty() {
@@ -127,7 +157,40 @@ pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sq
             "reset that parameter for Stint's role and database, and restart the nodes",
         ));
     }
-    Ok(warnings)
+    Ok(Faults { fatal, others: warnings })
+}
+
+fn lacks(effect: &str, missing: &[&Object]) -> Warning {
+    Warning::new(
+        format!("{effect}, because the database lacks {}", describe(missing, [""; 3])),
+        "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
+         restore\" in docs/running/backup.md",
+    )
+}
+
+/// The missing indexes that exist under another name, each with that name.
+async fn find_renamed<'a>(
+    connection: &mut PgConnection,
+    missing: &[&'a Object],
+) -> sqlx::Result<BTreeMap<&'a Object, String>> {
+    let mut renamed = BTreeMap::new();
+    let indexes: Vec<_> = missing.iter().filter(|object| object.kind == Kind::Index).collect();
+    // Without its primary keys, the database has had no restore of its other indexes either.
+    if indexes.is_empty() || indexes.iter().any(|index| index.name == VITAL) {
+        return Ok(renamed);
+    }
+    let statements = statements();
+    for &&index in &indexes {
+        let creating = statements.iter().filter(|(_, statement)| created_by(statement) == [index.clone()]);
+        let definitions: Vec<_> = creating.map(|(_, statement)| Definition::of(statement)).collect();
+        for candidate in indexes_of(connection, &index.table).await? {
+            let is_constraint = candidate.definition.constraint_name(&index.table).as_ref() == Some(&index.name);
+            if is_constraint || definitions.contains(&candidate.definition) {
+                renamed.insert(index, candidate.name);
+            }
+        }
+    }
+    Ok(renamed)
 }
 
 /// The schema's version, and whether each object of Stint's tables works.
@@ -206,5 +269,30 @@ mod tests {
         let (_, found) = read(&mut connection).await.unwrap();
         assert_eq!(found.keys().collect::<Vec<_>>(), EXPECTED.keys().collect::<Vec<_>>());
         assert!(found.len() > 70);
+    }
+
+    #[tokio::test]
+    async fn an_index_under_another_name_is_told_apart_from_a_missing_one_in_postgres() {
+        let url = tokio::task::spawn_blocking(stint_testbed::postgres::fresh_database).await.unwrap();
+        let mut connection = PgConnection::connect(&url).await.unwrap();
+        migrations::postgres().run(&mut connection).await.unwrap();
+        let indexes = EXPECTED.keys().filter(|object| object.kind == Kind::Index && !object.name.ends_with("_pkey"));
+        for Object { name, .. } in indexes {
+            fetch_unless_locked(&mut connection, &format!("ALTER INDEX {name} RENAME TO \"New\"")).await.unwrap();
+            let [warning] = incomplete(&mut connection).await.unwrap().try_into().unwrap();
+            let cure = warning.remedy.split('`').nth(1).unwrap_or(&warning.problem);
+            assert_eq!(cure, format!("ALTER INDEX \"New\" RENAME TO {name};"));
+            fetch_unless_locked(&mut connection, cure).await.unwrap();
+
+            // No other index is mistaken for it.
+            let mut transaction = connection.begin().await.unwrap();
+            let hide = format!(
+                "ALTER INDEX {name} RENAME TO other; UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'other'::regclass"
+            );
+            fetch_unless_locked(&mut transaction, &hide).await.unwrap();
+            let [warning] = incomplete(&mut transaction).await.unwrap().try_into().unwrap();
+            assert!(warning.problem.ends_with(&format!("lacks 1 index ({name})")), "{warning}");
+            transaction.rollback().await.unwrap();
+        }
     }
 }

@@ -13,7 +13,7 @@ use super::probe::{self, Probe};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use crate::postgres::connection::{code, is_pooler_error};
-use crate::postgres::schema::{exposure, incomplete, lacking, narrow_encoding, stops_nodes};
+use crate::postgres::schema::{exposure, faults, lacking, narrow_encoding};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
                              with max_prepared_statements above 0, or the server's own port";
@@ -74,10 +74,11 @@ async fn check_tables(
     let mut warnings = Vec::from_iter(exposure(connection).await);
     if server.may_be_primary {
         warnings.extend(lacking(connection).await);
-        warnings.extend(incomplete(connection).await.unwrap_or_default());
-        if let Some(Warning { problem, remedy }) = warnings.iter().find(|warning| stops_nodes(warning)) {
+        let faults = faults(connection).await.unwrap_or_default();
+        if let Some(Warning { problem, remedy }) = faults.fatal {
             return Err(ProbeError::refused(&server.name, problem, remedy));
         }
+        warnings.extend(faults.others);
         warnings.extend(narrow_encoding(connection, &server.notes.database).await);
     }
     if is_pooled {

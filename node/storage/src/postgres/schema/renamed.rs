@@ -1,0 +1,52 @@
+//! Recognizes an index that was renamed, or rebuilt under another name, by its definition.
+
+use sqlx::{FromRow as _, PgConnection};
+
+use crate::postgres::connection::fetch_unless_locked;
+
+/// What an index contains, whatever its name is. Postgres prints a definition with other parentheses and casts than the
+/// migration has, so only the words count: columns, functions, their order, and the condition.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Definition {
+    is_unique: bool,
+    words: Vec<String>,
+}
+
+/// A valid index of the database.
+pub(super) struct Index {
+    /// As SQL, so quoted if necessary.
+    pub(super) name: String,
+    pub(super) definition: Definition,
+}
+
+impl Definition {
+    /// Reads a statement `CREATE INDEX`.
+    pub(super) fn of(statement: &str) -> Self {
+        const IGNORED: [&str; 4] = ["with", "gin_pending_list_limit", "bigint", "integer"];
+        let statement = statement.to_lowercase();
+        let (head, columns) = statement.split_once('(').unwrap_or_default();
+        let words = columns.split(|letter: char| !letter.is_alphabetic() && !['_', '.'].contains(&letter));
+        let without_schema = words.filter_map(|word| word.rsplit('.').next());
+        let words = without_schema.filter(|word| !word.is_empty() && !IGNORED.contains(word));
+        Self { is_unique: head.contains(" unique "), words: words.map(str::to_owned).collect() }
+    }
+
+    /// The name that Postgres gives this index if it belongs to a `UNIQUE` constraint.
+    pub(super) fn constraint_name(&self, table: &str) -> Option<String> {
+        self.is_unique.then(|| format!("{table}_{}_key", self.words.join("_")))
+    }
+}
+
+/// The valid indexes of one of Stint's tables, except for its primary key.
+pub(super) async fn indexes_of(connection: &mut PgConnection, table: &str) -> sqlx::Result<Vec<Index>> {
+    let query = format!(
+        "SELECT indexrelid::regclass::text, pg_get_indexdef(indexrelid) FROM pg_index
+         WHERE indrelid = to_regclass('{table}') AND indisvalid AND NOT indisprimary"
+    );
+    let mut indexes = Vec::new();
+    for row in fetch_unless_locked(connection, &query).await? {
+        let (name, statement) = <(String, String)>::from_row(&row)?;
+        indexes.push(Index { name, definition: Definition::of(&statement) });
+    }
+    Ok(indexes)
+}
