@@ -7,6 +7,7 @@ mod supply;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 pub use kinds::{Kind, Rest};
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
 use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Setting, Shape};
@@ -154,19 +155,36 @@ impl ManageNamespaces {
             self.audit.record_for_allocators(by, action, format!("`{name}`: {id}"), submitting).await?;
             self.issuer.reopen(name);
         }
-        let mut spec = NamespaceSpec { limit: spec.limit, ..before.status.spec };
-        for (action, value) in [("namespace.quota", change.quota), ("namespace.max_block", change.max_block.map(Some))]
-        {
-            let Some(value) = value else { continue };
-            let details = value.map_or_else(|| format!("`{name}`: none"), |value| format!("`{name}`: {value}"));
-            let updating = self.update(name, spec, change);
-            spec = self.audit.record_for_allocators(by, action, details, updating).await?;
-        }
+        let spec = NamespaceSpec { limit: spec.limit, ..before.status.spec };
+        let spec = self.update_and_record(by, name, spec, change).await?;
         // A node may already have reserved the next block, so the namespace isn't read again.
         let mut after = before;
         after.status = NamespaceStatus { spec, floor: after.status.floor.max(floor.unwrap_or(0)), ..after.status };
         after.paused &= !change.resume;
         Ok(after)
+    }
+
+    /// Like [`Self::update`], with an entry in the audit log for each setting. Both settings share one commit.
+    async fn update_and_record(
+        &self,
+        by: &Permit<Administer>,
+        name: &NamespaceName,
+        old: NamespaceSpec,
+        change: NamespaceChange,
+    ) -> Result<NamespaceSpec, IdError> {
+        if change.quota.is_none() && change.max_block.is_none() {
+            return Ok(old);
+        }
+        let mut updating = self.update(name, old, change).boxed();
+        if let Some(max_block) = change.max_block {
+            let details = format!("`{name}`: {max_block}");
+            updating = self.audit.record_for_allocators(by, "namespace.max_block", details, updating).boxed();
+        }
+        if let Some(quota) = change.quota {
+            let details = quota.map_or_else(|| format!("`{name}`: none"), |quota| format!("`{name}`: {quota}"));
+            updating = self.audit.record_for_allocators(by, "namespace.quota", details, updating).boxed();
+        }
+        updating.await
     }
 
     /// Writes the quota and the block size that `change` names, and returns the new settings.

@@ -4,7 +4,7 @@
 use futures_util::future::join_all;
 use serde_json::json;
 
-use crate::support::{Cluster, Program, SECRET, draw, eventually, last_line, run};
+use crate::support::{Cluster, Program, SECRET, TestNode, draw, eventually, last_line, run};
 
 /// A node that needs the allocators for each ID of `orders`.
 async fn node_of(cluster: &Cluster) -> Program {
@@ -93,4 +93,23 @@ async fn many_concurrent_changes_of_one_namespace_share_their_commits() {
     join_all((100..200).map(patch)).await;
     assert!(entries().await - before < 100);
     assert_eq!(client.get("/api/v1/namespaces/orders").await.json()["max_block"], 150);
+}
+
+#[tokio::test]
+async fn a_quota_and_a_block_size_are_one_commit_and_two_audit_entries() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    client.post("/api/v1/namespaces", &json!({ "name": "orders" })).await;
+    let entries = async || client.get("/api/v1/cluster").await.json()["last_log_index"].as_u64().unwrap();
+    let before = entries().await;
+    for value in 100..110 {
+        let changed = client.patch("/api/v1/namespaces/orders", &json!({ "quota": value, "max_block": value })).await;
+        assert_eq!([&changed.json()["quota"], &changed.json()["max_block"]], [value, value]);
+    }
+    // The node may commit something of its own meanwhile.
+    assert!(entries().await - before < 15);
+    let audit = client.get("/api/v1/audit").await;
+    for action in ["namespace.quota", "namespace.max_block"] {
+        assert_eq!(audit.text().matches(action).count(), 10, "{action}");
+    }
 }
