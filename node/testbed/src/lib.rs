@@ -42,14 +42,19 @@ pub async fn eventually<F: Future<Output = bool>>(what: impl Display, mut condit
 }
 
 /// Repeats `attempt` until it returns a value.
-pub async fn wait_for<T>(what: impl Display, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+pub async fn wait_for<T>(what: impl Display, attempt: impl AsyncFnMut() -> Option<T>) -> T {
+    wait_up_to(DEADLINE, what, attempt).await
+}
+
+/// Like [`wait_for`], for work that takes longer on a busy machine.
+pub async fn wait_up_to<T>(limit: Duration, what: impl Display, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let started = tokio::time::Instant::now();
     loop {
         let asked = tokio::time::Instant::now();
         if let Some(value) = unless_hung(what.to_string(), attempt()).await {
             return value;
         }
-        assert!(started.elapsed() < DEADLINE, "timed out after {DEADLINE:?}, waiting for: {what}");
+        assert!(started.elapsed() < limit, "timed out after {limit:?}, waiting for: {what}");
         // Slow conditions and long waits are polled less often. A few waiting tests would otherwise keep a core busy.
         let pause = (asked.elapsed() * 4).max(started.elapsed() / 8);
         tokio::time::sleep(pause.clamp(Duration::from_millis(10), Duration::from_millis(200))).await;

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
+use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
@@ -17,6 +18,25 @@ pub(crate) struct Program {
     /// What the program printed until it was ready.
     pub(crate) banner: String,
     pub(crate) key: String,
+    /// `None` if the test reads the log itself.
+    _log: Option<CapturedLog>,
+}
+
+/// A program's log. It ends up in the test's own output, which is shown only if the test fails.
+struct CapturedLog(NamedTempFile);
+
+impl CapturedLog {
+    fn of(command: &mut Command) -> Self {
+        let file = NamedTempFile::new().expect("a temporary file");
+        command.stderr(file.reopen().expect("it can be opened"));
+        Self(file)
+    }
+}
+
+impl Drop for CapturedLog {
+    fn drop(&mut self) {
+        eprint!("{}", String::from_utf8_lossy(&std::fs::read(&self.0).unwrap_or_default()));
+    }
 }
 
 /// The program, with no inherited environment variables.
@@ -83,9 +103,10 @@ impl Program {
     }
 
     async fn spawn_dev(command: &mut Command, data: &Path) -> Self {
-        let (child, banner) = banner_of(command.stderr(Stdio::inherit()), "curl").await;
+        let log = CapturedLog::of(command);
+        let (child, banner) = banner_of(command, "curl").await;
         let key = std::fs::read_to_string(data.join("admin.key")).expect("the key is kept").trim().to_owned();
-        Self { base: value(&banner, "Shorten"), admin: admin_of(&banner), key, child, banner }
+        Self { base: value(&banner, "Shorten"), admin: admin_of(&banner), key, child, banner, _log: Some(log) }
     }
 
     /// Starts `stint allocator` on `data` and waits until it reports that it is running.
@@ -93,8 +114,17 @@ impl Program {
         let data_dir = data.to_str().expect("the path is text");
         let ports = ["allocator", "--data-dir", data_dir, "--admin-listen", "127.0.0.1:0"];
         let arguments = [&ports[..], arguments].concat();
-        let (child, banner) = banner_of(command(&arguments).stderr(Stdio::inherit()), "Metrics").await;
-        Self { base: value(&banner, "Allocator"), admin: admin_of(&banner), key: String::new(), child, banner }
+        let mut command = command(&arguments);
+        let log = CapturedLog::of(&mut command);
+        let (child, banner) = banner_of(&mut command, "Metrics").await;
+        Self {
+            base: value(&banner, "Allocator"),
+            admin: admin_of(&banner),
+            key: String::new(),
+            child,
+            banner,
+            _log: Some(log),
+        }
     }
 
     /// Starts an allocator or a shortener, and waits until it reports that it is running. Its log is appended to `log`.
@@ -105,7 +135,7 @@ impl Program {
         let name = if arguments[0] == "serve" { "API" } else { "Allocator" };
         let base = value(&banner, name).trim_end_matches("/api/v1/ids").to_owned();
         let key = environment.iter().find(|(name, _)| *name == "STINT_ADMIN_KEY").map_or("", |(_, key)| *key);
-        Self { base, admin: admin_of(&banner), key: key.to_owned(), child, banner }
+        Self { base, admin: admin_of(&banner), key: key.to_owned(), child, banner, _log: None }
     }
 
     /// A client of the admin port.

@@ -1,13 +1,29 @@
 //! Rows of statistics with as many campaigns as fit. However many of them a job touches, the node stays small.
 
-use serde_json::{Value, json};
+use std::time::Duration;
 
-use super::{comes_to, sql};
+use serde_json::{Value, json};
+use stint_testbed::wait_up_to;
+
+use super::sql;
 use crate::support::fleet::{Fleet, create, ready};
-use crate::support::{Program, away_from_midnight, in_parallel};
+use crate::support::{Program, Response, away_from_midnight, in_parallel};
 
 /// How much a node may grow for a job.
 const MAX_GROWTH: u64 = 50 << 20;
+/// These tests are about memory, not speed, and their jobs take long beside other work.
+const PATIENCE: Duration = Duration::from_mins(5);
+
+async fn comes_to(fleet: &Fleet, query: &str, expected: &str) {
+    let what = format!("{query} gives {expected}");
+    wait_up_to(PATIENCE, what, async || (sql(fleet, query) == expected).then_some(())).await;
+}
+
+/// Repeats a request while the node is too slow for it, or for one of its rows.
+async fn answered(request: impl AsyncFn() -> Response) -> Response {
+    let is_answered = |response: &Response| response.status != 503 && !response.text().contains("\"status\":503");
+    wait_up_to(PATIENCE, "another answer than 503", async || Some(request().await).filter(is_answered)).await
+}
 
 /// SQL for 62 kB of stored details: 200 campaigns with five sources each, and `clicks` clicks for each such pair.
 fn details(clicks: u8) -> String {
@@ -63,7 +79,7 @@ async fn a_large_reset_survives_a_crash_keeps_new_clicks_and_ends_with_exact_tot
          ALTER TABLE click_quarters ADD CONSTRAINT fault CHECK (quarter >= 96 * (TODAY - 4)) NOT VALID",
     );
     let before = fleet.nodes[0].peak_memory();
-    assert_eq!(client.delete(&format!("/api/v1/links/{code}/stats")).await.status, 204);
+    assert_eq!(answered(async || client.delete(&format!("/api/v1/links/{code}/stats")).await).await.status, 204);
     client.location(&code).await;
     comes_to(&fleet, "SELECT clicks FROM click_totals JOIN links USING (key)", "1").await;
     assert_small(&fleet.nodes[0], before);
@@ -91,7 +107,8 @@ async fn one_click_on_each_of_many_links_is_counted_in_little_memory() {
     let fleet = patient_fleet().await;
     let client = fleet.client(0);
     let links = (0..600).map(|number| json!({ "url": "https://example.com/", "alias": format!("link-{number}") }));
-    assert_eq!(client.post("/api/v1/links/bulk", &links.collect()).await.status, 200);
+    let links = links.collect();
+    assert_eq!(answered(async || client.post("/api/v1/links/bulk", &links).await).await.status, 200);
     store_sample(&fleet, "any", &details(1));
     // The clicks wait until all have arrived, so that one transaction counts them.
     sql(
@@ -99,7 +116,8 @@ async fn one_click_on_each_of_many_links_is_counted_in_little_memory() {
         "INSERT INTO click_days (key, day, clicks, details) SELECT key, TODAY, 1000, sample FROM links, samples;
          UPDATE click_turn SET process = 'other', until = now() + interval '59 s'",
     );
-    in_parallel(4, 0..600, async |number| client.location(&format!("link-{number}")).await).await;
+    let follow = async |number| answered(async || client.get(&format!("/link-{number}")).await).await.status;
+    assert_eq!(in_parallel(4, 0..600, &follow).await, [302; 600]);
     comes_to(&fleet, "SELECT sum(clicks) FROM click_queue", "600").await;
     let before = fleet.nodes[0].peak_memory();
     sql(&fleet, "UPDATE click_turn SET until = 'epoch'");
@@ -130,7 +148,8 @@ async fn a_report_on_a_year_of_the_first_domain_needs_little_memory() {
          FROM click_totals, (SELECT min(day) AS day FROM click_days) AS first, samples, generate_series(1, 300) AS age",
     );
     let before = fleet.nodes[0].peak_memory();
-    let report = client.get("/api/v1/stats?days=365&group=utm_campaign&domain=127.0.0.1").await.json();
+    let path = "/api/v1/stats?days=365&group=utm_campaign&domain=127.0.0.1";
+    let report = answered(async || client.get(path).await).await.json();
     assert_eq!(
         (&report["people"], &report["groups"]["utm_campaign"][0]["people"]),
         (&json!(600_001), &json!(300)),
