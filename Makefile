@@ -133,7 +133,7 @@ smoke:
 loadtest:
 	.ci/loadtest
 
-## Generates docs/openapi.json, and commands.md and metrics.md in docs/reference/, from the code.
+## Generates docs/openapi.json, and commands.md, metrics.md and the tables of configuration.md in docs/reference/.
 docs:
 	STINT_WRITE_DOCS=1 cargo test --quiet --test it the_generated_documents_are_up_to_date
 

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use allocator::{AllocatorNode, start_allocator};
-pub use check::{StartReport, check_start};
+pub use check::{StartReport, WrongSetting, check_start};
 pub use coordination::allocators_client;
 pub use dev::{DevNode, start_dev};
 pub use migrate::migrate_database;

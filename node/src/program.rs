@@ -36,7 +36,8 @@ use stint_telemetry::log::{self, print_error};
 use stint_telemetry::traces::Traces;
 
 use crate::app::{
-    DevNode, MigrateReport, Move, Runtime, allocators_client, check_start, migrate_database, start_dev, start_serve,
+    DevNode, MigrateReport, Move, Runtime, WrongSetting, allocators_client, check_start, migrate_database, start_dev,
+    start_serve,
 };
 
 /// Runs the program with the arguments and environment of this process.
@@ -51,7 +52,7 @@ pub fn main(manual: Manual) -> ExitCode {
     };
     let code = run(invocation, manual).unwrap_or_else(|error| {
         print_error(&format!("stint: {error:#}"));
-        ExitCode::FAILURE
+        if error.is::<WrongSetting>() { ExitCode::from(EXIT_USAGE) } else { ExitCode::FAILURE }
     });
     log::flush();
     code
@@ -75,10 +76,7 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
             Err(code) => Ok(code),
         },
         Command::Config(ConfigCommand::Check(role)) => match checked(config, role.get(), &[]) {
-            Ok(loaded) => {
-                check_start(&loaded.config, role.get())?;
-                print_output("ok\n")
-            }
+            Ok(loaded) => check_configuration(&loaded, role.get()),
             Err(code) => Ok(code),
         },
         Command::Openapi => print_output(&http::document()),
@@ -117,6 +115,16 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         }),
         Command::Cluster(command) => cluster(config, &command),
     }
+}
+
+/// `stint config check`: reads the files that a start would read, and prints the warnings that it would log.
+fn check_configuration(loaded: &Loaded, role: Role) -> anyhow::Result<ExitCode> {
+    let report = check_start(&loaded.config, role)?;
+    let of_files = report.warnings.iter().map(ToString::to_string);
+    for warning in loaded.warnings(role).into_iter().chain(of_files) {
+        print_error(&format!("warning: {warning}"));
+    }
+    print_output("ok\n")
 }
 
 /// Runs a role with its configuration. If the configuration was refused, returns its exit code.

@@ -3,14 +3,15 @@
 //! Every value records its source, so each problem is reported in one line that names the setting and its source. All
 //! problems are reported together. Callers pass in the environment and the file access, so that tests can fake both.
 //!
-//! Begin with `config.default.toml`, which describes every setting. [`Config`] has a field for each section, `load.rs`
-//! merges the sources, and `rules.rs` validates the values.
+//! Begin with `config.default.toml`, which declares every setting with its default, its roles and its meaning.
+//! [`Config`] has a field for each section, `load.rs` merges the sources, and `rules.rs` validates the values.
 
 mod allocator;
 mod auth;
 mod cache;
 mod cluster;
 mod database;
+mod declarations;
 mod dev;
 mod environment;
 mod error;
@@ -21,6 +22,7 @@ mod links;
 mod load;
 mod log;
 mod log_modules;
+mod manual;
 mod pages;
 mod ports;
 mod rules;
@@ -49,6 +51,7 @@ pub use ids::{IdSourceKind, IdsConfig};
 pub use links::LinksConfig;
 pub use load::{Inputs, Loaded, load};
 pub use log::{LogConfig, LogFilter, LogFormat, TraceConfig};
+pub use manual::with_current_tables;
 pub use pages::{Color, PagesConfig};
 pub use secret::Secret;
 use serde::{Deserialize, Serialize};

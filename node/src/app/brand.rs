@@ -3,10 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use stint_api::http::brand::Brand;
 use stint_api::http::html::language::Languages;
 use stint_config::{Color, PagesConfig};
+
+use crate::app::WrongSetting;
 
 /// Reads the logo, if there is one.
 pub(super) fn brand(pages: &PagesConfig) -> anyhow::Result<Arc<Brand>> {
@@ -17,7 +19,8 @@ pub(super) fn brand(pages: &PagesConfig) -> anyhow::Result<Arc<Brand>> {
 }
 
 pub(super) fn languages(pages: &PagesConfig) -> anyhow::Result<Arc<Languages>> {
-    Languages::new(&pages.languages).map(Arc::new).context("the languages (pages.languages)")
+    let languages = Languages::new(&pages.languages).context("the languages (pages.languages)");
+    Ok(Arc::new(languages.map_err(WrongSetting)?))
 }
 
 fn read_logo(file: &Path) -> anyhow::Result<(&'static str, Vec<u8>)> {
@@ -28,7 +31,7 @@ fn read_logo(file: &Path) -> anyhow::Result<(&'static str, Vec<u8>)> {
         "jpg" | "jpeg" => "image/jpeg",
         "webp" => "image/webp",
         "gif" => "image/gif",
-        _ => bail!("{} is not an SVG, PNG, JPEG, WebP or GIF file", file.display()),
+        _ => bail!(WrongSetting(anyhow!("{} is not an SVG, PNG, JPEG, WebP or GIF file", file.display()))),
     };
     let image = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     Ok((media_type, image))

@@ -4,14 +4,19 @@ use stint_config::{Config, ListenAddress, Role};
 use stint_model::domain::certificate::{ServedCertificate, TlsPort};
 use stint_model::domain::warning::Warning;
 use stint_model::ports::clock::SystemClock;
-use stint_storage::postgres::servers::Servers;
 
 use super::api::configured_keys;
 use super::brand::{brand, languages};
 use super::certificates::WatchedCertificate;
 use super::coordination::certificates;
 use super::link_settings::LinkSettings;
-use super::serve::{database_servers, redis_server};
+use super::serve::{check_database_urls, redis_server};
+
+/// A wrong value that only the setting's user can recognize, such as an unknown language. The process exits with the same
+/// code as for the values that `stint-config` refuses.
+#[derive(Debug, thiserror::Error)]
+#[error("{0:#}")]
+pub struct WrongSetting(pub(super) anyhow::Error);
 
 /// What a start would find in its files, other than errors.
 #[derive(Debug, Default)]
@@ -50,7 +55,7 @@ pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
     }
     if role == Role::Serve && !config.ids.only {
         redis_server(config)?;
-        Servers::check_options(&database_servers(config))?;
+        check_database_urls(config)?;
     }
     Ok(report)
 }

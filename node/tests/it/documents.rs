@@ -8,10 +8,12 @@ use crate::support::TestNode;
 /// With `STINT_WRITE_DOCS=1`, the test writes the files instead (`make docs`).
 #[test]
 fn the_generated_documents_are_up_to_date() {
+    let configuration = std::fs::read_to_string("../docs/reference/configuration.md").unwrap();
     let documents = [
         ("openapi.json", stint_api::http::document()),
         ("reference/metrics.md", stint_telemetry::metrics::document().unwrap()),
         ("reference/commands.md", commands::page()),
+        ("reference/configuration.md", stint_config::with_current_tables(&configuration)),
     ];
     for (name, text) in documents {
         let path = format!("../docs/{name}");

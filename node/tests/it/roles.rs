@@ -171,7 +171,8 @@ async fn the_check_of_a_configuration_refuses_what_the_start_refuses() {
     let (address, public) = (crate::support::free_address(), ("STINT_HTTP__LISTEN", "STINT_ADMIN__LISTEN"));
     let same_port = [(public.0, address.as_str()), (public.1, &address)];
     let allocators_port = [("STINT_CLUSTER__LISTEN", address.as_str()), (public.1, &address)];
-    let mistakes: [(&str, Variables<'_>, Variables<'_>); 12] = [
+    let mistakes: [(&str, Variables<'_>, Variables<'_>); 13] = [
+        ("dev", &own, &[("STINT_PAGES__LANGUAGES", "German")]),
         ("serve", &serve, &[("DATABASE_URL", "")]),
         ("serve", &serve, &[("DATABASE_URL", "postgres://127.0.0.1:1/stint?sslmode=strict")]),
         ("serve", &serve, &[("DATABASE_URL", "postgres://127.0.0.1:1/stint?sslmode=require&sslrootcert=/nowhere.pem")]),
@@ -199,6 +200,32 @@ async fn the_check_of_a_configuration_refuses_what_the_start_refuses() {
     for (role, settings) in [("serve", &serve[..]), ("dev", &own), ("allocator", &own)] {
         assert_eq!(run(&["config", "check", "--role", role], settings).await.stdout, b"ok\n", "{role}");
     }
+}
+
+#[tokio::test]
+async fn wrong_values_that_only_their_users_recognize_have_the_exit_code_of_a_wrong_setting() {
+    for (mistake, named) in [
+        (("STINT_PAGES__LANGUAGES", "German"), "pages.languages"),
+        (("STINT_PAGES__LOGO", "logo.txt"), "pages.logo"),
+        (("REDIS_URL", "redis://127.0.0.1:1/first"), "cache.redis_url"),
+        (("DATABASE_REPLICA_URLS", "postgres://127.0.0.1:1/stint?sslmode=strict"), "sslmode"),
+    ] {
+        let settings = [CODE_KEY, DATABASE, ("STINT_IDS__SOURCE", "postgres"), mistake];
+        let line = error_line(&["config", "check", "--role", "serve"], &settings, 64).await;
+        assert!(line.contains(named), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn the_check_prints_warnings_beside_its_ok() {
+    let output =
+        run(&["config", "check", "--role", "allocator"], &[SECRET, ("STINT_LINKS__IGNORE_CASE", "true")]).await;
+    assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(0), b"ok\n".as_slice()));
+    assert_eq!(
+        String::from_utf8(output.stderr).unwrap(),
+        "warning: `links.ignore_case` (environment variable STINT_LINKS__IGNORE_CASE): `stint allocator` doesn't use \
+         this setting\n"
+    );
 }
 
 #[tokio::test]

@@ -286,10 +286,28 @@ fn an_allocator_that_serves_ids_is_also_an_id_only_node_of_its_group() {
 }
 
 #[test]
-fn every_setting_in_the_lists_of_unused_settings_exists() {
-    let schema = crate::layers::Schema::builtin();
-    for role in [Role::Dev, Role::Serve, Role::Allocator] {
-        assert!(role.unused().iter().all(|key| schema.has_key(key)), "{role:?}");
+fn each_role_warns_of_exactly_the_changed_settings_that_it_does_not_use() {
+    let given = [
+        ("STINT_LINKS__IGNORE_CASE", "true"),
+        ("STINT_HTTP__CORS_ORIGINS", "*"),
+        ("STINT_HTTP__DRAIN_DELAY", "1s"),
+        ("STINT_IDS__ONLY", "true"),
+        ("STINT_CLUSTER__NODE_ID", "2"),
+    ];
+    for (role, serves_ids, expected) in [
+        (Role::Dev, "false", &["ids.only"][..]),
+        (Role::Serve, "false", &["cluster.node_id"]),
+        (Role::Allocator, "false", &["http.cors_origins", "ids.only", "links.ignore_case"]),
+        (Role::Allocator, "true", &["links.ignore_case"]),
+    ] {
+        let unused = |file, environment: &[(&str, &str)]| -> Vec<String> {
+            let environment = [environment, &[("STINT_CLUSTER__SERVE_IDS", serves_ids)]].concat();
+            let loaded = Case { role: Some(role), file, environment: &environment, ..Case::default() }.load();
+            let warnings = loaded.warnings(role).into_iter().filter(|line| line.contains("doesn't use"));
+            warnings.map(|line| line.split('`').nth(1).unwrap().to_owned()).collect()
+        };
+        assert_eq!(unused(None, &given), expected, "{role:?}");
+        assert_eq!(unused(Some(crate::layers::DEFAULTS), &[]), [""; 0], "{role:?}");
     }
 }
 

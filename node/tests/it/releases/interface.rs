@@ -180,7 +180,8 @@ impl Interface {
     /// Adds each setting with its type and its environment variables.
     async fn add_settings(&mut self) {
         let shown = String::from_utf8(run(&["config", "show"], &[]).await.stdout).unwrap();
-        let mut waiting: Vec<_> = shown.parse::<toml::Table>().unwrap().into_iter().collect();
+        let mut waiting: Vec<_> =
+            shown.replace("\n# keep_", "\nkeep_").parse::<toml::Table>().unwrap().into_iter().collect();
         let page = std::fs::read_to_string(format!("{REPOSITORY}/docs/reference/configuration.md")).unwrap();
         let is_variable = |word: &&str| word.contains('_') && word.chars().all(|c| c.is_ascii_uppercase() || c == '_');
         let mut variables: Vec<String> = page.split('`').filter(is_variable).map(str::to_owned).collect();
