@@ -4,6 +4,7 @@ Each time counts from the moment at which the request was due. So a server that 
 the next requests.
 """
 
+import json
 import select
 import socket
 from collections import deque
@@ -31,6 +32,18 @@ class Target(NamedTuple):
 def redirects(port: int, codes: list[str]) -> Target:
     headers = "Host: 127.0.0.1\r\nUser-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
     return Target(port, [f"GET /{code} HTTP/1.1\r\n{headers}\r\n\r\n".encode() for code in codes], b"HTTP/1.1 302")
+
+
+def ids(port: int, name: str, key: str) -> Target:
+    request = f"POST /api/v1/namespaces/{name}/next HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Api-Key: {key}\r\n\r\n"
+    return Target(port, [request.encode()], b"HTTP/1.1 200")
+
+
+def new_links(port: int, key: str) -> Target:
+    head = f"POST /api/v1/links HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Api-Key: {key}\r\nContent-Type: application/json"
+    bodies = [json.dumps({"url": f"https://example.com/steady/{number}", "reuse": False}) for number in range(RATE)]
+    requests = [f"{head}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode() for body in bodies]
+    return Target(port, requests, b"HTTP/1.1 201")
 
 
 def increments(port: int, name: str, key: str = "") -> Target:

@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+import summary
 from load import Round
 from servers import program
 
@@ -20,7 +21,7 @@ CHART = ROOT / "docs/images/scaling.svg"
 TABLES = {
     "comparisons": ("Comparisons", "redirect redis ids pipeline scrambled snowflake clients namespaces"),
     "ordered": ("Ordered IDs", "ordered"),
-    "latency": ("Response times", "latency"),
+    "latency": ("Latency", "latency"),
     "sizes": ("By number of links", "lists pages postgres create"),
     "console": ("The console", "console"),
     "others": ("Failover, indexing and memory", "index memory failover"),
@@ -140,6 +141,7 @@ class Page:
             if name in self.written or not finished.issuperset(parts.split()):
                 continue
             text = with_block(PAGE.read_text(), name, self.blocks()[name])
+            text = with_block(text, "summary", table(summary.HEADING, summary.rows(text)))
             PAGE.write_text(with_block(text, "setting", self.runs(around(text, "setting")[1], heading)))
             self.written.add(name)
         for (chart,) in self.rows("chart"):
