@@ -115,7 +115,7 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
     let expected = EXPECTED.iter().filter(|(_, since)| (**since..=newest_known()).contains(&version));
     let faulty = expected.map(|(object, _)| object).filter(|object| found.get(object) != Some(&true));
     let (broken, mut missing): (Vec<_>, Vec<_>) = faulty.partition(|object| found.contains_key(object));
-    let renamed = find_renamed(connection, &missing).await?;
+    let renamed = find_renamed(connection, version, &missing).await?;
     missing.retain(|object| !renamed.contains_key(object));
     let mut fatal = None;
     let mut warnings = Vec::new();
@@ -171,6 +171,7 @@ fn lacks(effect: &str, missing: &[&Object]) -> Warning {
 /// The missing indexes that exist under another name, each with that name.
 async fn find_renamed<'a>(
     connection: &mut PgConnection,
+    version: i64,
     missing: &[&'a Object],
 ) -> sqlx::Result<BTreeMap<&'a Object, String>> {
     let mut renamed = BTreeMap::new();
@@ -181,11 +182,12 @@ async fn find_renamed<'a>(
     }
     let statements = statements();
     for &&index in &indexes {
-        let creating = statements.iter().filter(|(_, statement)| created_by(statement) == [index.clone()]);
-        let definitions: Vec<_> = creating.map(|(_, statement)| Definition::of(statement)).collect();
+        let creates_it =
+            |(since, statement): &&(i64, String)| *since <= version && created_by(statement) == [index.clone()];
+        let expected = statements.iter().rfind(creates_it).map(|(_, statement)| Definition::of(statement));
         for candidate in indexes_of(connection, &index.table).await? {
             let is_constraint = candidate.definition.constraint_name(&index.table).as_ref() == Some(&index.name);
-            if is_constraint || definitions.contains(&candidate.definition) {
+            if is_constraint || expected.as_ref() == Some(&candidate.definition) {
                 renamed.insert(index, candidate.name);
             }
         }
@@ -292,6 +294,21 @@ mod tests {
             fetch_unless_locked(&mut transaction, &hide).await.unwrap();
             let [warning] = incomplete(&mut transaction).await.unwrap().try_into().unwrap();
             assert!(warning.problem.ends_with(&format!("lacks 1 index ({name})")), "{warning}");
+            transaction.rollback().await.unwrap();
+        }
+
+        for (name, rebuilt, is_same) in [
+            ("reports_by_time", "reports (reported_at) WITH (fillfactor = 80)", true),
+            ("reports_by_time", "reports USING hash (reported_at)", false),
+            ("click_days_by_age", "click_days (day)", false),
+            ("links_on_domain_by_key", "links (domain_id, key) WITH (fillfactor = 80) WHERE domain_id > 0", true),
+            ("links_on_domain_by_key", "links (domain_id, key) WHERE domain_id = 0", false),
+        ] {
+            let mut transaction = connection.begin().await.unwrap();
+            let replace = format!("DROP INDEX {name}; CREATE INDEX rebuilt ON {rebuilt}");
+            fetch_unless_locked(&mut transaction, &replace).await.unwrap();
+            let [warning] = incomplete(&mut transaction).await.unwrap().try_into().unwrap();
+            assert_eq!(warning.remedy.contains("RENAME"), is_same, "{rebuilt}: {warning}");
             transaction.rollback().await.unwrap();
         }
     }

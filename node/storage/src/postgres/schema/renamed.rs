@@ -5,10 +5,13 @@ use sqlx::{FromRow as _, PgConnection};
 use crate::postgres::connection::fetch_unless_locked;
 
 /// What an index contains, whatever its name is. Postgres prints a definition with other parentheses and casts than the
-/// migration has, so only the words count: columns, functions, their order, and the condition.
+/// migration has, so these don't count. Neither do storage options, such as `fillfactor`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Definition {
     is_unique: bool,
+    /// Such as `btree`.
+    method: String,
+    /// The names, numbers and operators of its columns and its condition.
     words: Vec<String>,
 }
 
@@ -22,13 +25,19 @@ pub(super) struct Index {
 impl Definition {
     /// Reads a statement `CREATE INDEX`.
     pub(super) fn of(statement: &str) -> Self {
-        const IGNORED: [&str; 4] = ["with", "gin_pending_list_limit", "bigint", "integer"];
-        let statement = statement.to_lowercase();
-        let (head, columns) = statement.split_once('(').unwrap_or_default();
-        let words = columns.split(|letter: char| !letter.is_alphabetic() && !['_', '.'].contains(&letter));
+        const CASTS: [&str; 2] = ["bigint", "integer"];
+        let statement = statement.to_lowercase().replace('-', " - ").replace(char::is_whitespace, " ");
+        let (head, rest) = statement.split_once('(').unwrap_or_default();
+        let (columns, options) = rest.split_once(" with (").unwrap_or((rest, ""));
+        let (_, condition) = options.split_once(')').unwrap_or_default();
+        let words = [columns, condition].into_iter().flat_map(|text| text.split([' ', '(', ')', ',', ':']));
         let without_schema = words.filter_map(|word| word.rsplit('.').next());
-        let words = without_schema.filter(|word| !word.is_empty() && !IGNORED.contains(word));
-        Self { is_unique: head.contains(" unique "), words: words.map(str::to_owned).collect() }
+        let words = without_schema.filter(|word| !word.is_empty() && !CASTS.contains(word));
+        Self {
+            is_unique: head.contains(" unique "),
+            method: head.split_once(" using ").map_or("btree", |(_, method)| method.trim()).to_owned(),
+            words: words.map(str::to_owned).collect(),
+        }
     }
 
     /// The name that Postgres gives this index if it belongs to a `UNIQUE` constraint.
