@@ -278,11 +278,11 @@ pub(crate) fn plain(name: &str) -> String {
         .collect()
 }
 
-/// The field that the user has chosen for the column `name`, which is one of these `headings`. A choice that is exactly
-/// one heading applies to no other, so `URL (live)` doesn't mean `URL (staging)`. The last choice wins.
-pub(crate) fn chosen_among(choices: &[(String, Field)], name: &str, headings: &[String]) -> Option<Field> {
-    let means_it =
-        |chosen: &str| plain(chosen) == plain(name) || by_number(chosen, headings).is_some_and(|it| it == name);
+/// The field that the user has chosen for the column at this index, by its heading or its number. A choice that is
+/// exactly one heading applies to no other, so `URL (live)` doesn't mean `URL (staging)`. The last choice wins.
+pub(crate) fn chosen_among(choices: &[(String, Field)], at: usize, headings: &[String]) -> Option<Field> {
+    let name = &headings[at];
+    let means_it = |chosen: &str| plain(chosen) == plain(name) || chosen.parse() == Ok(at + 1);
     let applies = |chosen: &String| chosen == name || means_it(chosen) && !headings.contains(chosen);
     choices.iter().rfind(|(chosen, _)| applies(chosen)).map(|(_, field)| *field)
 }
@@ -292,9 +292,9 @@ pub(crate) fn by_number<'a, T>(chosen: &str, columns: &'a [T]) -> Option<&'a T> 
     columns.get(chosen.parse::<usize>().ok()?.checked_sub(1)?)
 }
 
-/// Like [`chosen_among`], without regard to other columns.
+/// The field that the user has chosen for this heading, without regard to other columns.
 pub(crate) fn chosen(choices: &[(String, Field)], name: &str) -> Option<Field> {
-    chosen_among(choices, name, &[])
+    choices.iter().rfind(|(chosen, _)| plain(chosen) == plain(name)).map(|(_, field)| *field)
 }
 
 /// Adds the `newer` choices, and removes the earlier ones for the same columns.

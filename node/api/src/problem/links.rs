@@ -40,11 +40,12 @@ impl From<LinkError> for Problem {
             LinkError::WouldLoop => Self::new(ProblemKind::LinkLoop, error.to_string()),
             LinkError::NoPassword => Self::field(ProblemKind::InvalidField, "password", error.to_string()),
             LinkError::NoLinkToUpdate => Self::field(ProblemKind::LinkNotFound, "alias", error.to_string()),
-            LinkError::RowOfOtherLink { .. } => Self::field(ProblemKind::InvalidAlias, "alias", error.to_string()),
-            LinkError::InheritedName(_)
-            | LinkError::RowWithoutShortUrl(_)
-            | LinkError::RowOfTwoLinks(..)
-            | LinkError::OtherCase { .. } => Self::field(ProblemKind::AliasTaken, "alias", error.to_string()),
+            LinkError::RowOfOtherLink { .. } | LinkError::RowOfTwoLinks(..) => {
+                Self::field(ProblemKind::InvalidAlias, "alias", error.to_string())
+            }
+            LinkError::InheritedName(_) | LinkError::RowWithoutShortUrl(_) | LinkError::OtherCase { .. } => {
+                Self::field(ProblemKind::AliasTaken, "alias", error.to_string())
+            }
             LinkError::TargetBlocked => Self::new(ProblemKind::TargetRefused, error.to_string()),
             LinkError::HandOver(refusal @ HandOverRefusal::UnknownTeam) => {
                 Self::field(ProblemKind::InvalidField, "owner", refusal.to_string())

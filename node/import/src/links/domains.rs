@@ -177,10 +177,12 @@ impl Domains {
         for Found { column, name, host, source, with_folder } in found {
             let Group { names, find_by, added, same_link, first_source, .. } =
                 placed.group_of(self, host.as_deref().or(of_row), chosen)?;
-            let is_rival = match (*first_source.get_or_insert(source), source) {
-                // The same address without its folder is only a guess.
-                (Source::OtherUrl, Source::Beside) => !find_by.iter().any(|first| first.ends_with(&format!("/{name}"))),
-                (first, Source::OwnUrl | Source::Path | Source::OtherUrl) => first == source,
+            let first = *first_source.get_or_insert(source);
+            // A name such as `sale` beside `shop/sale` is the same address without its folder.
+            let lacks_only_folder = find_by.iter().any(|found| found.ends_with(&format!("/{name}")));
+            let is_rival = match (first, source) {
+                (_, Source::OwnUrl) | (Source::Path, Source::Path) | (Source::OtherUrl, Source::OtherUrl) => true,
+                (_, Source::Path | Source::Alias) | (Source::OtherUrl, Source::Beside) => !lacks_only_folder,
                 _ => false,
             };
             if is_rival && !find_by.is_empty() && !find_by.contains(&name) {
@@ -224,8 +226,12 @@ impl Placed {
         Ok(&mut self.groups[at])
     }
 
-    /// Whether a cell has a short URL of this server whose domain and name aren't among the row's.
+    /// Whether a cell has a short URL of this server that may mean another link than the row's names do. If the row has
+    /// such a URL among its names, that one decides.
     pub(super) fn lacks_own_url(&self, cell: &str, domains: &Domains) -> bool {
+        if self.groups.iter().any(|group| group.first_source == Some(Source::OwnUrl)) {
+            return false;
+        }
         let url = if cell.contains("://") { cell.parse() } else { format!("https://{cell}").parse() };
         let Some((domain, name)) = url.ok().and_then(|url| domains.name_in(&url)) else { return false };
         !self.groups.iter().any(|group| group.domain == domain && group.names.iter().any(|(_, own)| *own == name))

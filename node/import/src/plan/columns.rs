@@ -104,7 +104,7 @@ impl Mapping {
     /// Maps the columns with these names. The user's choices come first.
     pub(crate) fn new(names: &[impl AsRef<str>], choices: &[(String, Field)]) -> Self {
         let names = column_names(names);
-        let fields: Vec<_> = names.iter().map(|name| chosen_among(choices, name, &names)).collect();
+        let fields: Vec<_> = (0..names.len()).map(|at| chosen_among(choices, at, &names)).collect();
         let order = (0..names.len()).filter(|at| fields[*at].is_some()).collect();
         let by_user = fields.clone();
         let mut found = Assignment { names: names.iter().map(|name| plain(name)).collect(), fields, order };

@@ -164,7 +164,6 @@ impl Survey {
         let host = target.zip(names).and_then(|(target, names)| short_host(target.trim(), names));
         let target = mapping.find(Field::Url).and_then(|at| cells.get(at)).map_or("", |target| target.trim());
         let places = self.current.iter().flat_map(|(_, places)| places);
-        let lacks_short_urls = self.is_update && mapping.find(Field::ShortUrl).is_none();
         for ((place, is_decided), cell) in
             places.zip(&mapping.is_decided).zip(cells).filter(|(_, cell)| !cell.trim().is_empty())
         {
@@ -176,7 +175,7 @@ impl Survey {
             }
             // The target without its campaign is no short URL.
             if let Some(names) = names.filter(|_| seen.field != Field::Ignore || !adds_campaign(target, cell.trim())) {
-                if lacks_short_urls && !is_decided && cell.contains('/') && is_other_link(cell.trim()) {
+                if self.is_update && !is_decided && cell.contains('/') && is_other_link(cell.trim()) {
                     seen.doubt.note_own_url(line, cell.trim());
                 }
                 seen.doubt.compare(line, cell.trim(), host);

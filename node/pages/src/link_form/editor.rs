@@ -103,6 +103,15 @@ impl Editor {
         self.form.note_on_row(&self.rows, index, &self.zone).map(|advice| sentence(&advice))
     }
 
+    /// The same for the top of the page, each with its row's number. A form that was refused has only its error there.
+    pub(crate) fn notes_on_rows(&self) -> Vec<(usize, String)> {
+        if self.error.is_some() {
+            return Vec::new();
+        }
+        let note = |index| Some((index + 1, self.form.note_on_row(&self.rows, index, &self.zone)?));
+        (0..self.rows.len()).filter_map(note).collect()
+    }
+
     /// Whether the form requires a password, so that the duplicate of a protected link isn't unprotected by accident.
     pub(crate) const fn needs_password(&self) -> bool {
         self.is_new && self.has_password

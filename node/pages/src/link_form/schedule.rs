@@ -23,9 +23,9 @@ enum Hidden {
 impl Hidden {
     fn advice(&self) -> String {
         match self {
-            Self::Expiry => "the link expires before this row begins; empty “Works until”".to_owned(),
+            Self::Expiry => "the link expires before this row begins; empty “Works until” and “End time”".to_owned(),
             Self::ByRow(number) => {
-                format!("row {number} comes first and takes all these visitors; give it an end under “Until”")
+                format!("row {number} comes first and takes all these visitors; let it end before this row begins")
             }
             Self::PartlyByRow(number) => {
                 format!("row {number} comes first, so visitors who fit both rows get its target")
@@ -54,6 +54,10 @@ impl Row {
 
     fn end(&self) -> UnixMs {
         self.until.parse().unwrap_or(UnixMs::MAX)
+    }
+
+    fn has_conditions_of(&self, other: &Self) -> bool {
+        self.covers(other) && other.covers(self)
     }
 
     fn overlaps(&self, later: &Self) -> bool {
@@ -92,7 +96,7 @@ impl LinkForm {
         !self.valid_from.is_empty() || !self.expires_at.is_empty() || self.rows().iter().any(Row::has_times)
     }
 
-    /// Refuses wrong times, and a row with new times that could never apply. Other rows only get a note.
+    /// Refuses wrong times, and a row with new conditions that could never apply. Other rows only get a note.
     pub(super) fn check_schedule(&self, before: &Self, zone: &Zone) -> Result<(), Problem> {
         let earlier = before.filled_rows();
         let rows = self.filled_rows();
@@ -106,7 +110,8 @@ impl LinkForm {
             if row.start() >= row.end() {
                 return refuse("choose an end after the start");
             }
-            let is_new = !earlier.iter().any(|old| old.from == row.from && old.until == row.until);
+            let twins = |rows: &[Row]| rows.iter().filter(|other| other.has_conditions_of(row)).count();
+            let is_new = twins(&rows[..=index]) > twins(&earlier);
             if is_new && let Some(hidden @ (Hidden::Expiry | Hidden::ByRow(_))) = self.hidden(&rows, index, zone) {
                 return refuse(&hidden.advice());
             }

@@ -94,7 +94,10 @@ async fn a_target_for_after_a_date_is_set_in_the_forms_zone_unless_something_hid
     save(json!({ "from-4": "2080-03-01T09:00", "target-4": "https://example.com/over" }), "expires before this row")
         .await;
     save(json!({ "expires_at": "", "expires_time": "" }), "Row 1 comes first and takes all").await;
+    save(json!({ "until-1": "2080-04-01T09:00" }), "Row 2 of the other targets").await;
     save(json!({ "until-1": "2080-03-01T09:00" }), "Saved").await;
+    // A twin of the second row could never apply.
+    save(json!({ "from-5": "2080-03-01T09:00", "target-5": "https://example.com/twin" }), "Row 2 comes first").await;
     let rules = &node.client().get("/api/v1/links/offer").await.json()["rules"];
     let march = "2080-03-01T00:00:00.000Z";
     assert_eq!([&rules[0]["from"], &rules[0]["until"], &rules[1]["from"]], [exact, march, march]);

@@ -14,9 +14,15 @@ async fn a_former_address_finds_a_link_only_without_a_slug_and_two_links_in_a_ro
         "\"/jobs, /fair\",",
         "\"https://bit.ly/jobs, https://bit.ly/fair\",",
         "https://bit.ly/jobs,fair",
+        "\"https://sho.rt/jobs, /fair\",",
+        "\"https://sho.rt/none, https://sho.rt/jobs, https://sho.rt/fair\",",
     ] {
         let (code, _, said) = update(&node, &format!("Short link,Keyword,url\n{cells},@new\n"), &[]).await;
-        assert!(code == 1 && said.contains("are different links"), "{cells}: {said}");
+        assert!(code == 1 && said.contains("are different links") && !said.contains("lacks the"), "{cells}: {said}");
+    }
+    for file in ["Slug,Alias,url\njobs,fair,@new\n", "Slug,Short link,url\nfair,https://sho.rt/jobs,@new\n"] {
+        let (code, _, said) = update(&node, file, &[]).await;
+        assert!(code == 1 && said.contains("are different links"), "{file}: {said}");
     }
     assert_eq!(visit(&admin, "sho.rt", "jobs").await, "old");
 
@@ -38,6 +44,8 @@ async fn numbered_columns_apply_with_any_header_and_advice_names_what_works() {
         assert!(code == 0 && total.contains("2 created"), "{header}{total}{said}");
         assert_eq!(visit(&node.client(), "localhost", &format!("a{round}/b")).await, "first");
     }
+    update(&node, "slug,url,url\ntwice,@stage,@live\n", &["--column", "3=url", "--column", "2=ignore"]).await;
+    assert_eq!(visit(&node.client(), "localhost", "twice").await, "live");
     for (file, created) in [("e1,TBD\nf1,@f\n", "1 created, 0 reused, 1 refused"), ("g1 @g\n", "1 created")] {
         let (_, total, said) = update(&node, file, &numbers[2..]).await;
         assert!(total.contains(created), "{total}{said}");

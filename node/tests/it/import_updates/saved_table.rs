@@ -239,7 +239,9 @@ async fn no_url_on_another_host_or_domain_makes_a_slug_change_a_namesake() {
         let slug = ["graz", "payroll"][dice.below(2)];
         let host = ["bit.ly", "old.example", GO][dice.below(3)];
         let url = format!("https://{host}/{}", [slug, NAMES[dice.below(5)]][dice.below(2)]);
-        let file = format!("Slug,{heading},Destination\n{slug},{url},https://example.com/round/{round}\n");
+        let (more, former) = [("", ""), ("Short URL,", ","), ("Short URL,", "https://bit.ly/former,")][round % 3];
+        let file =
+            format!("Slug,{more}{heading},Destination\n{slug},{former}{url},https://example.com/round/{round}\n");
         let (_, stdout, stderr) = import(&node, &node.key, &file, &["--update"]).await;
         let after = all_links(&node).await;
         let meant = if host == GO { url } else { format!("http://sho.rt/s/{slug}") };
