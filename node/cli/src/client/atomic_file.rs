@@ -1,14 +1,15 @@
 //! Writes a file so that it appears complete or not at all.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use stint_model::durable::sync_directory_of;
 
 /// A temporary file next to the final one. If it is dropped without [`AtomicFile::commit`], it is removed. If the path
-/// already exists and isn't a regular file (`/dev/null`, a pipe), it is written to directly.
+/// already exists and isn't a regular file (`/dev/null`, a pipe), or if the shell has opened it (`/dev/stdout`), it is
+/// written to directly.
 #[derive(Debug)]
 pub(super) struct AtomicFile {
     pub(super) writer: BufWriter<File>,
@@ -27,15 +28,16 @@ impl AtomicFile {
     }
 
     fn create_with_mode(path: &Path, mode: u32) -> io::Result<Self> {
-        if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
-            let file = File::options().write(true).open(path)?;
+        let target = follow_links(path)?;
+        if is_descriptor(&target) || fs::metadata(&target).is_ok_and(|metadata| !metadata.is_file()) {
+            let file = File::options().append(true).open(path)?;
+            let metadata = file.metadata()?;
+            if metadata.is_file() {
+                // The shell didn't know that the file is for secrets. Somebody else's file keeps its permissions.
+                let _ = file.set_permissions(Permissions::from_mode(metadata.mode() & (mode | 0o111)));
+            }
             return Ok(Self { writer: BufWriter::new(file), paths: None });
         }
-        // If the path is a symbolic link, replace the file that it points to, even if that is missing.
-        let target = path
-            .canonicalize()
-            .or_else(|_| fs::read_link(path).map(|to| path.with_file_name(to)))
-            .unwrap_or_else(|_| path.to_owned());
         let mut temporary = target.clone().into_os_string();
         temporary.push(".tmp");
         let temporary = PathBuf::from(temporary);
@@ -66,9 +68,60 @@ impl Drop for AtomicFile {
     }
 }
 
+/// Where a chain of symbolic links ends: at a file, which may be missing, or at an open descriptor.
+fn follow_links(path: &Path) -> io::Result<PathBuf> {
+    /// The limit of Linux.
+    const MAX_LINKS: usize = 40;
+    let mut path = path.to_owned();
+    for _ in 0..=MAX_LINKS {
+        match fs::read_link(&path) {
+            Ok(next) if !is_descriptor(&path) => path = path.with_file_name(next),
+            _ => return Ok(path),
+        }
+    }
+    Err(io::Error::other("its symbolic links form a loop"))
+}
+
+fn is_descriptor(path: &Path) -> bool {
+    let directory = path.parent().and_then(|parent| parent.canonicalize().ok());
+    directory.is_some() && directory == Path::new("/dev/fd").canonicalize().ok()
+}
+
 #[cfg(test)]
 mod tests {
+    use std::os::fd::AsRawFd as _;
+    use std::os::unix::fs::symlink;
+
     use super::*;
+
+    fn write_secret(path: &Path) {
+        let mut file = AtomicFile::create_private(path).unwrap();
+        file.writer.write_all(b"new").unwrap();
+        file.commit().unwrap();
+    }
+
+    #[test]
+    fn symbolic_links_are_never_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        for (link, target) in [("first", "second"), ("second", "missing"), ("loop", "loop")] {
+            symlink(target, dir.path().join(link)).unwrap();
+        }
+        write_secret(&dir.path().join("first"));
+        assert_eq!(fs::read_to_string(dir.path().join("missing")).unwrap(), "new");
+        assert!(AtomicFile::create(&dir.path().join("loop")).is_err());
+    }
+
+    #[test]
+    fn a_file_that_the_shell_opened_keeps_its_content() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        fs::write(&path, "old ").unwrap();
+        let opened = File::options().append(true).open(&path).unwrap();
+        symlink(format!("/dev/fd/{}", opened.as_raw_fd()), dir.path().join("stdout")).unwrap();
+        write_secret(&dir.path().join("stdout"));
+        assert_eq!(fs::read_to_string(&path).unwrap(), "old new");
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
+    }
 
     #[test]
     fn without_a_commit_the_old_file_is_unchanged() {
