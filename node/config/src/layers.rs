@@ -1,6 +1,7 @@
 //! The known settings, and the layers of values for them. Each value records its source.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use indexmap::IndexMap;
 use toml::{Table, Value};
@@ -8,8 +9,11 @@ use toml::{Table, Value};
 use super::source::Source;
 use super::text::split_list;
 
+/// The file as people get it. They may use it as their configuration, so the retentions are commented out.
+pub(super) const DEFAULTS_FILE: &str = include_str!("../config.default.toml");
+
 /// All settings with their defaults and descriptions.
-pub(super) const DEFAULTS: &str = include_str!("../config.default.toml");
+pub(super) static DEFAULTS: LazyLock<String> = LazyLock::new(|| DEFAULTS_FILE.replace("\n#keep_", "\nkeep_"));
 
 /// All settings with their defaults, in the order of `config.default.toml`.
 pub(super) struct Schema {

@@ -49,7 +49,7 @@ use super::known_servers::NodeComponents;
 use super::own_worker::OwnWorker;
 
 /// How long a request for IDs waits for a new block before it is answered with 503.
-const ID_PATIENCE: Duration = Duration::from_secs(2);
+pub(super) const ID_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The optional parts of the ID API, which only a node with a database has.
 pub(super) struct DatabaseParts {

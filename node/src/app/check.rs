@@ -32,12 +32,15 @@ pub struct StartReport {
 /// The error with which the start would fail.
 pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
     let mut report = StartReport::default();
+    let has_links = role == Role::Dev || (role == Role::Serve && !config.ids.only);
     if role != Role::Allocator || config.cluster.serve_ids {
         brand(&config.pages)?;
         languages(&config.pages)?;
-        let settings =
-            LinkSettings::read(config, config.http.listen.get(), config.https.listen.map(ListenAddress::get))?;
-        report.warnings.extend(settings.countries.and_then(|countries| countries.warning()));
+        if has_links {
+            let https = config.https.listen.map(ListenAddress::get);
+            let settings = LinkSettings::read(config, config.http.listen.get(), https)?;
+            report.warnings.extend(settings.countries.and_then(|countries| countries.warning()));
+        }
         configured_keys(config)?;
         for (port, settings) in [(TlsPort::Https, &config.https), (TlsPort::Resp, &config.resp)] {
             if let Some((certificate, _)) = WatchedCertificate::of_port(port, settings)? {
@@ -53,7 +56,7 @@ pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
             .certificates
             .push(WatchedCertificate::of_cluster(&config.cluster.tls, tls, || None).status(&SystemClock));
     }
-    if role == Role::Serve && !config.ids.only {
+    if has_links {
         redis_server(config)?;
         check_database_urls(config)?;
     }

@@ -11,7 +11,7 @@ use stint_allocator::group::{Group, GroupOptions};
 use stint_allocator::metrics::MemberMetrics;
 use stint_api::http;
 use stint_config::{Config, Role, Secret};
-use stint_id_sources::raft::{RaftIds, links_spec};
+use stint_id_sources::raft::{RaftIdOptions, RaftIds, links_spec};
 use stint_idgen::CodeKey;
 use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::periods::period_at;
@@ -29,7 +29,7 @@ use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{IdMetrics, Registry, condition_metrics, member_metrics, pool_metrics};
 
 use self::health::watch_health;
-use super::api::{IdParts, configured_keys, http_settings, id_options};
+use super::api::{ID_PATIENCE, IdParts, configured_keys, http_settings, id_options};
 use super::frontend::{Frontend, Ports};
 use super::known_servers::NodeComponents;
 use super::limits::rate_limits;
@@ -229,7 +229,8 @@ fn start_ids(
     RaftIds::start(
         Arc::clone(group) as _,
         Some(fence),
-        id_options(config, "dev".to_owned()),
+        // The allocator is in this process, so `cluster.round_trip` doesn't apply.
+        RaftIdOptions { patience: ID_PATIENCE, ..id_options(config, "dev".to_owned()) },
         IdMetrics::new(registry, "raft"),
         Arc::clone(&runtime.clock),
         Arc::clone(&runtime.entropy),

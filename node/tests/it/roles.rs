@@ -229,6 +229,19 @@ async fn the_check_prints_warnings_beside_its_ok() {
 }
 
 #[tokio::test]
+async fn the_check_of_a_node_without_links_reads_no_files_of_links() {
+    let common = [SECRET, ("STINT_ADMIN_KEY", "the-admin-key-of-the-tests"), ("STINT_LINKS__BLOCKLISTS", "/nowhere")];
+    for (role, own) in [
+        ("allocator", &[("STINT_CLUSTER__SERVE_IDS", "true")][..]),
+        ("serve", &[("STINT_IDS__ONLY", "true"), ("STINT_CLUSTER__ALLOCATORS", "127.0.0.1:1")]),
+    ] {
+        let output = run(&["config", "check", "--role", role], &[&common[..], own].concat()).await;
+        assert_eq!(output.stdout, b"ok\n", "{output:?}");
+        assert!(String::from_utf8(output.stderr).unwrap().contains("warning: `links.blocklists`"));
+    }
+}
+
+#[tokio::test]
 async fn several_mistakes_are_reported_at_once() {
     let output = run(&["serve"], &[]).await;
     assert_eq!(output.status.code(), Some(64));

@@ -307,7 +307,7 @@ fn each_role_warns_of_exactly_the_changed_settings_that_it_does_not_use() {
             warnings.map(|line| line.split('`').nth(1).unwrap().to_owned()).collect()
         };
         assert_eq!(unused(None, &given), expected, "{role:?}");
-        assert_eq!(unused(Some(crate::layers::DEFAULTS), &[]), [""; 0], "{role:?}");
+        assert_eq!(unused(Some(crate::layers::DEFAULTS_FILE), &[]), [""; 0], "{role:?}");
     }
 }
 

@@ -5,21 +5,22 @@ use std::sync::LazyLock;
 use super::Case;
 use crate::declarations::{Process, declarations};
 use crate::environment::{ALIASES, variable_of};
-use crate::layers::{DEFAULTS, Schema};
+use crate::layers::{DEFAULTS, DEFAULTS_FILE, Schema};
 
 static DOCS: LazyLock<String> =
     LazyLock::new(|| std::fs::read_to_string("../../docs/reference/configuration.md").unwrap());
 
 #[test]
 fn the_defaults_are_a_valid_configuration_that_changes_nothing() {
-    let unchanged = Case { file: Some(DEFAULTS), ..Case::default() }.load();
+    let unchanged = Case { file: Some(DEFAULTS_FILE), ..Case::default() }.load();
     assert_eq!(unchanged.config.http.drain_delay.get().as_secs(), 5);
-    assert_eq!(unchanged.show().replace(" # file /etc/stint.toml", "").matches(" # ").count(), 0);
+    assert_eq!(unchanged.config.clicks.retention().map(|retention| retention.is_explicit), [false, false]);
+    assert_eq!(unchanged.show().replace(" # file /etc/stint.toml", "").matches(" # ").count(), 2);
 }
 
 #[test]
 fn every_default_is_shown_as_it_is_written() {
-    let shown = Case { file: Some(DEFAULTS), ..Case::default() }.load().show().replace(" # file /etc/stint.toml", "");
+    let shown = Case { file: Some(&DEFAULTS), ..Case::default() }.load().show().replace(" # file /etc/stint.toml", "");
     let lines = DEFAULTS.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let written: Vec<_> = lines.map(|line| line.split(" # ").next().unwrap()).collect();
     let shown: Vec<_> = shown.lines().filter(|line| !line.is_empty()).collect();
