@@ -216,6 +216,11 @@ impl ManageNamespaces {
         Ok(found.ok_or_else(|| IdError::Refused(Refusal::UnknownNamespace(name.clone())))?)
     }
 
+    /// Whether this name is known to match a paused pattern. Such a namespace may have begun after the restored backup.
+    pub async fn has_paused_pattern(&self, name: &NamespaceName) -> bool {
+        matches!(self.allocator.pattern_of(name).await, Ok(Some(pattern)) if pattern.paused)
+    }
+
     /// The first `limit` namespaces that `sender` may use, and whose names come after `after`.
     pub async fn list(&self, sender: &Identity, after: &str, limit: usize) -> Result<NamespacePage, NamespaceError> {
         // No name is longer than `MAX_LEN`, so truncating the cursor doesn't change the result.

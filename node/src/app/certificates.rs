@@ -18,9 +18,9 @@ use stint_model::ports::clock::Clock;
 use stint_tasks::lifecycle::Tasks;
 use stint_tasks::watched_files::WatchedFiles;
 use stint_telemetry::metrics::Registry;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{self, ServerConfig};
 
 /// A chain has a few kilobytes, and a bundle of all public authorities about 220.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -159,11 +159,14 @@ fn parse(port: TlsPort, paths: &[PathBuf], contents: &[io::Result<Vec<u8>>]) -> 
         chain.iter().map(|it| it.len()).sum::<usize>() <= MAX_CHAIN_BYTES,
         "the chain in {cert} is larger than 64 KiB"
     );
-    Certificate::new(chain, key).map_err(|error| {
-        anyhow!(
-            "{cert} ({section}.cert) has no certificate for the key in {section}.key ({error}); it must come first, \
-             and the key must be RSA with 2,048 to 4,096 bits, P-256, P-384 or Ed25519"
-        )
+    Certificate::new(chain, key).map_err(|error| match error.downcast_ref() {
+        Some(rustls::Error::InconsistentKeys(_)) => {
+            anyhow!("{cert} ({section}.cert) has no certificate for the key in {section}.key; it must come first")
+        }
+        _ => anyhow!(
+            "{cert} ({section}.cert) and {section}.key can't be used ({error}); the key must be RSA with 2,048 to 4,096 \
+             bits, P-256, P-384 or Ed25519"
+        ),
     })
 }
 

@@ -57,10 +57,13 @@ pub(super) async fn run(
         NamespacesCommand::Create(args) => create(args, &client, console).await,
         NamespacesCommand::List(args) => {
             let namespaces: Vec<Record> = list(&client).await?;
+            note_pause(&namespaces, console);
             if args.json { console.print_lines(&namespaces) } else { console.print_lines(table(&namespaces).lines()) }
         }
         NamespacesCommand::Show(args) => {
-            print(&client.json::<Record>(&Call::get(format!("{PATH}/{}", args.name))).await?, args, console)
+            let namespace: Record = client.json(&Call::get(format!("{PATH}/{}", args.name))).await?;
+            note_pause(std::slice::from_ref(&namespace), console);
+            print(&namespace, args, console)
         }
         NamespacesCommand::Set(args) => set(args, &client, console).await,
         NamespacesCommand::Counters(args) => counters::run(args, &client, console).await,
@@ -163,7 +166,7 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
         floors::confirm(&client.json(&Call::get(path.clone())).await?, floor, args.max, console)?;
     }
     let namespace: Record = client.json(&Call::patch(path, &request)).await?;
-    let is_paused = namespace.get("paused") == Some(&Value::Bool(true));
+    let is_paused = is_paused(&namespace);
     if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
         if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
             console.note("the floor was already higher, and never goes down");
@@ -179,6 +182,19 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
         console.note("the namespace stays paused: see \"Resume a namespace\" in docs/running/backup.md");
     }
     print(&namespace, &args.namespace, console)
+}
+
+fn is_paused(namespace: &Record) -> bool {
+    namespace.get("paused") == Some(&Value::Bool(true))
+}
+
+/// The floor of a paused namespace is the backup's, so resuming there could repeat IDs.
+fn note_pause(namespaces: &[Record], console: &mut Console<'_>) {
+    if namespaces.iter().any(is_paused) {
+        console.note(
+            "IDs above a paused namespace's floor may have been issued: see \"Resume a namespace\" in docs/running/backup.md",
+        );
+    }
 }
 
 fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) -> anyhow::Result<()> {

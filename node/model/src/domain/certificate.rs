@@ -63,6 +63,11 @@ impl ServedCertificate {
         self.expires_at.since(self.checked_at)
     }
 
+    /// Whether clients accept its dates.
+    pub fn is_valid(&self) -> bool {
+        (self.valid_from..self.expires_at).contains(&self.checked_at)
+    }
+
     /// All problems, the worst first.
     pub fn problems(&self) -> Vec<CertificateProblem> {
         let mut problems = Vec::new();

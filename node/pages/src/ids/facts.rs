@@ -80,19 +80,21 @@ fn window(namespace: &NamespaceReport, floor: u64) -> String {
     }
 }
 
+/// `left` is `None` if more IDs may have been granted than the report knows.
 fn accounts(namespace: &NamespaceReport, left: Option<u64>) -> Vec<(&'static str, &'static str, String)> {
     let NamespaceTotals { granted, live, used, returned, lost } = namespace.status.totals;
+    let granted = if left.is_some() { number(granted) } else { format!("at least {}", number(granted)) };
     let mut accounts = if namespace.status.ordered {
         let has_no_window = namespace.window.is_some_and(|window| window.largest == 0);
         let meaning = if has_no_window { "committed for requests" } else { "committed for requests and windows" };
-        vec![("Granted", meaning, number(granted))]
+        vec![("Granted", meaning, granted)]
     } else {
         vec![
             ("Live", "in blocks that nodes hold, issued or not", number(live)),
             ("Used", "reported as issued", number(used)),
             ("Returned", "unused, and never issued", number(returned)),
             ("Lost", "never reported, after a crash or restore", number(lost)),
-            ("Granted", "all four together", number(granted)),
+            ("Granted", "all four together", granted),
         ]
     };
     let period = namespace.shape.as_ref().and_then(kinds::current_period);

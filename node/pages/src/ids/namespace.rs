@@ -91,6 +91,15 @@ fn no_such_name() -> Problem {
     Problem::new(ProblemKind::NamespaceNotFound, "no namespace can have this name")
 }
 
+async fn not_found(api: &IdApi, name: &NamespaceName) -> Problem {
+    let detail = if api.namespaces.has_paused_pattern(name).await {
+        format!("the restored backup lacks `{name}`, but it may have issued IDs since; its pattern is paused")
+    } else {
+        format!("there is no namespace `{name}` yet")
+    };
+    Problem::new(ProblemKind::NamespaceNotFound, detail)
+}
+
 async fn render(
     api: &IdApi,
     session: &Session,
@@ -100,10 +109,10 @@ async fn render(
 ) -> Result<Response, Problem> {
     let layout = Layout::new(api, Some(session), Section::Ids);
     let (report, node) = tokio::join!(api.namespaces.get(&session.identity, name), api.cluster.with_members());
-    let report = unless_silent(report).map_err(|problem| match problem.kind() {
-        kind @ ProblemKind::NamespaceNotFound => Problem::new(kind, format!("there is no namespace `{name}` yet")),
-        _ => problem,
-    })?;
+    let report = match unless_silent(report) {
+        Err(problem) if problem.kind() == ProblemKind::NamespaceNotFound => return Err(not_found(api, name).await),
+        report => report?,
+    };
     let now_ms = api.clock.unix_ms();
     let is_current = node.allocators.as_ref().is_some_and(ClusterStatus::is_from_leader);
     let measured = node.reserved.iter().find(|it| it.from_allocators && it.namespace == *name && !it.lasts.is_zero());

@@ -39,6 +39,7 @@ impl Row {
     pub(super) fn new(supply: &Supply) -> Self {
         let restart = supply.shape.as_ref().filter(|_| supply.is_period_full).and_then(kinds::restart);
         let lasts = match supply.lasts {
+            _ if supply.bound.is_none() => "–".to_owned(),
             _ if restart.is_some() => "Full".to_owned(),
             None => "–".to_owned(),
             Some(lasts) if lasts.is_zero() => "Used up".to_owned(),
@@ -118,6 +119,8 @@ mod tests {
     #[test]
     fn the_position_is_shown_if_the_ids_do_not_count_from_1() {
         assert_eq!((&*Row::new(&supply()).granted, Row::new(&supply()).below), ("938,760", None));
+        let unknown = Row::new(&Supply { bound: None, ..supply() });
+        assert_eq!([unknown.granted, unknown.left, unknown.lasts], ["at least 938,760", "Unknown", "–"]);
         let later = Supply { bound: Some(5_938_760), ..supply() };
         assert_eq!(Row::new(&later).below.as_deref(), Some("5,938,760"));
         assert_eq!(Row::new(&Supply { shape: Some(Shape::Scrambled { digits: 8 }), ..later }).below, None);

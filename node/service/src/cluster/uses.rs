@@ -1,5 +1,6 @@
 //! What people do with Stint, and whether it works in a given state of the servers.
 
+use stint_model::domain::certificate::TlsPort;
 use stint_model::domain::database::Database;
 use stint_telemetry::failing::Purpose;
 use stint_telemetry::losses::Loss;
@@ -60,8 +61,16 @@ impl Overview {
         match works {
             Works::Yes if keeps_failing => Works::Partly("requests keep failing"),
             Works::Yes if loses_connections => Works::Partly("new connections keep failing"),
+            Works::Yes if self.has_invalid_certificate(TlsPort::Https) => Works::Partly("new HTTPS connections fail"),
+            Works::Yes if usage == Use::Ids && self.has_invalid_certificate(TlsPort::Resp) => {
+                Works::Partly("new connections to the Redis port fail")
+            }
             _ => works,
         }
+    }
+
+    fn has_invalid_certificate(&self, port: TlsPort) -> bool {
+        self.certificates.iter().any(|certificate| certificate.port == port && !certificate.is_valid())
     }
 
     /// Whether redirects, new links or IDs fail completely. Many shorteners are never asked for IDs, so on a shortener,

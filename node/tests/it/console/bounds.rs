@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{ORDERS, assert_shows};
 use crate::support::trio::{KEY, Trio};
-use crate::support::{Browser, Program, TestNode, addresses, draw, eventually};
+use crate::support::{Browser, Program, TestNode, addresses, draw, eventually, run_client};
 
 async fn claims_a_bound(browser: &Browser, path: &str) -> bool {
     let page = browser.open(path).await;
@@ -24,6 +24,12 @@ async fn the_list_has_no_bound_for_a_paused_namespace_and_leads_to_the_steps() {
     let browser = Browser::signed_in(&program.client(), &program.key).await;
     assert!(!claims_a_bound(&browser, "/ui/ids").await);
     assert_eq!(program.client().get("/api/v1/ids/1?namespace=t.late").await.json()["status"], "unknown");
+    assert_shows(&browser.open("/ui/ids/namespaces/t.late").await, &["may have issued IDs since"]);
+    assert_shows(&browser.open(ORDERS).await, &["at least 5"]);
+    for command in [&["namespaces", "show", "orders"][..], &["namespaces", "list"]] {
+        let said = String::from_utf8(run_client(&program, command).await.stderr).unwrap();
+        assert!(said.contains("IDs above a paused namespace's floor may have been issued"), "{said}");
+    }
     let too_low =
         program.client().patch("/api/v1/namespaces/orders", &json!({ "resume": true, "floor": 10_001 })).await;
     assert_shows(&too_low, &["may have been issued after the backup"]);

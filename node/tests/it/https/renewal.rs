@@ -50,6 +50,7 @@ async fn the_doctor_sees_the_end_coming_and_an_early_file_is_loaded_once_it_is_v
     let authority = Authority::new();
     let site = Site::start(&authority.issue("127.0.0.1", -60..-1), &[]).await;
     doctor_says(&site.node.client(), "Act now: the HTTPS certificate has expired").await;
+    doctor_says(&site.node.client(), "Partly: new HTTPS connections fail").await;
     assert_eq!(site.node.admin().get("/readyz").await.text(), "ok\n");
     site.mount.swap(&authority.issue("127.0.0.1", -86_400..9_000));
     doctor_says(&site.node.client(), "the certificate of the Redis port expires in 2 hours").await;

@@ -24,7 +24,7 @@ pub(crate) struct ListGrantsParams {
     /// The maximum number of grants, 1 to 1,000. The default is 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
-    /// Set this to list only the blocks that nodes still hold.
+    /// Set this to list only the live blocks. Those of a killed node count as live for a week.
     only_live: Option<bool>,
 }
 
