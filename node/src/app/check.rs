@@ -4,13 +4,14 @@ use stint_config::{Config, ListenAddress, Role};
 use stint_model::domain::certificate::{ServedCertificate, TlsPort};
 use stint_model::domain::warning::Warning;
 use stint_model::ports::clock::SystemClock;
+use stint_storage::postgres::servers::Servers;
 
 use super::api::configured_keys;
 use super::brand::{brand, languages};
 use super::certificates::WatchedCertificate;
 use super::coordination::certificates;
 use super::link_settings::LinkSettings;
-use super::serve::{check_database_urls, redis_server};
+use super::serve::{database_servers, redis_server};
 
 /// A wrong value that only the setting's user can recognize, such as an unknown language. The process exits with the same
 /// code as for the values that `stint-config` refuses.
@@ -58,7 +59,7 @@ pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
     }
     if has_links {
         redis_server(config)?;
-        check_database_urls(config)?;
+        Servers::check_options(&database_servers(config))?;
     }
     Ok(report)
 }

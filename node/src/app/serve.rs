@@ -33,7 +33,7 @@ use stint_telemetry::metrics::Registry;
 
 use self::ids::{start_namespaces, start_snowflakes};
 pub(crate) use self::rehearsal::rehearse_start;
-pub(super) use self::shortener::{check_database_urls, redis_server};
+pub(super) use self::shortener::{database_servers, redis_server};
 use super::Runtime;
 use super::api::{IdParts, configured_keys, http_settings, id_api};
 use super::certificates::WatchedCertificate;

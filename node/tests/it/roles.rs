@@ -204,12 +204,9 @@ async fn the_check_of_a_configuration_refuses_what_the_start_refuses() {
 
 #[tokio::test]
 async fn wrong_values_that_only_their_users_recognize_have_the_exit_code_of_a_wrong_setting() {
-    for (mistake, named) in [
-        (("STINT_PAGES__LANGUAGES", "German"), "pages.languages"),
-        (("STINT_PAGES__LOGO", "logo.txt"), "pages.logo"),
-        (("REDIS_URL", "redis://127.0.0.1:1/first"), "cache.redis_url"),
-        (("DATABASE_REPLICA_URLS", "postgres://127.0.0.1:1/stint?sslmode=strict"), "sslmode"),
-    ] {
+    for (mistake, named) in
+        [(("STINT_PAGES__LANGUAGES", "German"), "pages.languages"), (("STINT_PAGES__LOGO", "logo.txt"), "pages.logo")]
+    {
         let settings = [CODE_KEY, DATABASE, ("STINT_IDS__SOURCE", "postgres"), mistake];
         let line = error_line(&["config", "check", "--role", "serve"], &settings, 64).await;
         assert!(line.contains(named), "{line}");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use stint_api::http;
 use stint_cli::args::ServeArgs;
-use stint_config::{Config, DatabaseUrl, IdSourceKind, Role};
+use stint_config::{Config, DatabaseUrl, IdSourceKind, RedisUrl, Role};
 use stint_id_sources::redis_blocks::RedisTimeline;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::NamespaceName;
@@ -41,7 +41,6 @@ use super::health::{SharedStorage, health};
 use super::ids::{IdSources, start_namespaces, start_snowflakes};
 use super::{Reserved, ServeNode, label};
 use crate::app::Runtime;
-use crate::app::WrongSetting;
 use crate::app::api::{IdParts, configured_keys, http_settings};
 use crate::app::frontend::Ports;
 use crate::app::known_servers::NodeComponents;
@@ -76,7 +75,6 @@ pub(super) async fn start_shortener(
     let ports = Ports::bind(config)?;
     let settings = LinkSettings::read(config, ports.address, ports.https_address)?;
     let code_key = configured_code_key(config)?;
-    check_database_urls(config)?;
     // The code key's fingerprint identifies the deployment. It isn't secret. It stays the same when the database is
     // replaced, so nodes keep the highest Postgres timeline of the old and the new database in the same place.
     let deployment = code_key.fingerprint();
@@ -169,18 +167,14 @@ const fn adopts(args: &ServeArgs) -> Adopts {
 ///
 /// # Errors
 /// If its URL is invalid.
-pub(in crate::app) fn redis_server(config: &Config) -> Result<Option<RedisServer>, WrongSetting> {
-    let server = config.cache.redis_url.as_ref().map(RedisServer::open).transpose();
-    server.map_err(|error| WrongSetting(anyhow!("Redis (cache.redis_url): {}", Chain(&error))))
-}
-
-/// Checks the parameters of the database's URLs, without connecting.
-pub(in crate::app) fn check_database_urls(config: &Config) -> Result<(), WrongSetting> {
-    Servers::check_options(&database_servers(config)).map_err(|error| WrongSetting(error.into()))
+pub(in crate::app) fn redis_server(config: &Config) -> anyhow::Result<Option<RedisServer>> {
+    let open =
+        |url: &RedisUrl| RedisServer::open(url).map_err(|error| anyhow!("Redis (cache.redis_url): {}", Chain(&error)));
+    config.cache.redis_url.as_ref().map(open).transpose()
 }
 
 /// The configured database servers.
-pub(super) fn database_servers(config: &Config) -> ServerOptions {
+pub(in crate::app) fn database_servers(config: &Config) -> ServerOptions {
     let urls = |urls: &[DatabaseUrl]| urls.iter().map(|url| url.expose().to_owned()).collect();
     ServerOptions {
         primary_urls: urls(&config.database.primary_urls),

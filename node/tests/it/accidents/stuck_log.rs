@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
+use std::process::Stdio;
 
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -90,7 +91,7 @@ async fn a_node_stops_although_nobody_reads_its_banner() {
     output.set_nonblocking(false).unwrap();
     let (dir, admin) = (tempfile::tempdir().unwrap(), free_address());
     let mut dev = command(&["dev", "--listen", "127.0.0.1:0", "--admin-listen", &admin]);
-    let mut dev = dev.current_dir(dir.path()).stdout(OwnedFd::from(output)).spawn().unwrap();
+    let mut dev = dev.current_dir(dir.path()).stdout(OwnedFd::from(output)).stderr(Stdio::null()).spawn().unwrap();
     let admin = Client::new(format!("http://{admin}"), None);
     eventually("the node", || admin.try_get("/readyz")).await;
     shell(&format!("kill {}", dev.id().unwrap()), dir.path(), &[]).await;
