@@ -239,7 +239,9 @@ async fn no_url_on_another_host_or_domain_makes_a_slug_change_a_namesake() {
         let slug = ["graz", "payroll"][dice.below(2)];
         let host = ["bit.ly", "old.example", GO][dice.below(3)];
         let url = format!("https://{host}/{}", [slug, NAMES[dice.below(5)]][dice.below(2)]);
-        let (more, former) = [("", ""), ("Short URL,", ","), ("Short URL,", "https://bit.ly/former,")][round % 3];
+        // Two short URLs on different domains would mean a link on each.
+        let former = if host == GO && heading != "Printed as" { "," } else { "https://bit.ly/former," };
+        let (more, former) = [("", ""), ("Short URL,", ","), ("Short URL,", former)][round % 3];
         let file =
             format!("Slug,{more}{heading},Destination\n{slug},{former}{url},https://example.com/round/{round}\n");
         let (_, stdout, stderr) = import(&node, &node.key, &file, &["--update"]).await;
