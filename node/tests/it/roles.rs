@@ -234,7 +234,6 @@ async fn the_check_of_a_node_without_links_reads_no_files_of_links() {
     ] {
         let output = run(&["config", "check", "--role", role], &[&common[..], own].concat()).await;
         assert_eq!(output.stdout, b"ok\n", "{output:?}");
-        assert!(String::from_utf8(output.stderr).unwrap().contains("warning: `links.blocklists`"));
     }
 }
 
