@@ -1,7 +1,6 @@
 //! A slow target, a failed save and an offer that has ended.
 
 use serde_json::json;
-use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 
 use super::quick_work::signed_in;
@@ -10,7 +9,7 @@ use crate::support::{TcpProxy, TestNode};
 
 #[tokio::test]
 async fn a_second_press_while_the_target_loads_keeps_the_only_visit() {
-    let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
+    let node = TestNode::start_with(&[("links.allow_private", "true"), ("http.confirm_limited", "true")]).await;
     let browser = Chromium::start(&format!("http://{}", node.node.address)).await;
     for (alias, password) in [("plain", None), ("locked", Some("sesame"))] {
         let target = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -28,17 +27,10 @@ async fn a_second_press_while_the_target_loads_keeps_the_only_visit() {
         let press_twice =
             "for (const ms of [200, 1000]) setTimeout(() => document.querySelector('main button').click(), ms)";
         browser.run(press_twice, &[]).await;
-        let serving = async {
-            let mut open = Vec::new();
-            while let Ok((mut stream, _)) = target.accept().await {
-                stream.readable().await.unwrap();
-                stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nThe target").await.unwrap();
-                open.push(stream);
-            }
-        };
+        let serving = axum::serve(target, axum::Router::new().fallback(async || "The target"));
         tokio::select! {
             () = browser.sees("The target") => {}
-            () = serving => panic!("the target has failed"),
+            _ = serving => panic!("the target has failed"),
         }
     }
     browser.end(&[]).await;
