@@ -95,7 +95,8 @@ class Async(unittest.IsolatedAsyncioTestCase):
         self.answer_now.set()
         ids = self.client("snowflake")
         self.assertEqual(await ids.next_async(), 1)
-        ids._reserved().ranges[0][3] = time.monotonic()  # They expire now.
+        ranges = ids._reserved().ranges
+        ranges[0] = (ranges[0][0], time.monotonic())  # They expire now.
         self.assertEqual(await ids.next_async(), 101)
 
     async def test_a_loop_that_was_closed_while_a_call_waited_does_no_harm(self) -> None:
