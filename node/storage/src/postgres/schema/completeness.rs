@@ -81,7 +81,7 @@ fn created_by(statement: &str) -> Vec<Object> {
             )
         }
         ["CREATE", "TABLE", table, ..] => {
-            let unique = statement.lines().filter_map(unique_columns).map(|columns| format!("{table}_{columns}_key"));
+            let unique = statement.lines().filter_map(|line| unique_name(table, line, "UNIQUE"));
             let indexes = unique.chain([format!("{table}_pkey")]).map(|name| object(Kind::Index, table, &name));
             indexes.chain(references.map(|column| object(Kind::ForeignKey, table, column))).collect()
         }
@@ -90,10 +90,12 @@ fn created_by(statement: &str) -> Vec<Object> {
     }
 }
 
-/// `a_b` for the line `UNIQUE (a, b)`, and `a` for the line `a text UNIQUE`.
-fn unique_columns(line: &str) -> Option<String> {
-    let (column, list) = line.split_once("UNIQUE")?;
-    Some(column.split_whitespace().next().unwrap_or_else(|| list.trim_matches([' ', '(', ')', ','])).replace(", ", "_"))
+/// The name of a unique index on the columns of this `constraint`: `TABLE_a_b_key` for the line `UNIQUE (a, b)`, and
+/// `TABLE_a_key` for the line `a text UNIQUE`.
+fn unique_name(table: &str, line: &str, constraint: &str) -> Option<String> {
+    let (column, list) = line.split_once(constraint)?;
+    let columns = column.split_whitespace().next().unwrap_or_else(|| list.trim_matches([' ', '(', ')', ',']));
+    Some(format!("{table}_{}_key", columns.replace(", ", "_")))
 }
 
 /// `a` for the line `a bigint REFERENCES b`, also after `ADD COLUMN`.
@@ -126,8 +128,7 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
     }
     if !renamed.is_empty() {
         let objects: Vec<_> = renamed.keys().copied().collect();
-        let cures: Vec<_> =
-            renamed.iter().map(|(object, name)| format!("ALTER INDEX {name} RENAME TO {};", object.name)).collect();
+        let cures: Vec<_> = renamed.iter().map(|(object, other)| object.take_over(other)).collect();
         warnings.push(Warning::new(
             format!(
                 "a later migration may fail, because the database has {}",
@@ -175,21 +176,19 @@ async fn find_renamed<'a>(
     missing: &[&'a Object],
 ) -> sqlx::Result<BTreeMap<&'a Object, String>> {
     let mut renamed = BTreeMap::new();
-    let indexes: Vec<_> = missing.iter().filter(|object| object.kind == Kind::Index).collect();
-    // Without its primary keys, the database has had no restore of its other indexes either.
-    if indexes.is_empty() || indexes.iter().any(|index| index.name == VITAL) {
+    let indexes: Vec<_> = missing.iter().copied().filter(|object| object.kind == Kind::Index).collect();
+    if indexes.is_empty() {
         return Ok(renamed);
     }
-    let statements = statements();
-    for &&index in &indexes {
-        let creates_it =
-            |(since, statement): &&(i64, String)| *since <= version && created_by(statement) == [index.clone()];
-        let expected = statements.iter().rfind(creates_it).map(|(_, statement)| Definition::of(statement));
-        for candidate in indexes_of(connection, &index.table).await? {
-            let is_constraint = candidate.definition.constraint_name(&index.table).as_ref() == Some(&index.name);
-            if is_constraint || expected.as_ref() == Some(&candidate.definition) {
-                renamed.insert(index, candidate.name);
-            }
+    let tables: BTreeSet<_> = indexes.iter().map(|index| &*index.table).collect();
+    let candidates = indexes_of(connection, tables).await?;
+    let mut statements = statements();
+    statements.retain(|(since, _)| *since <= version);
+    for index in indexes {
+        let Some((_, statement)) = statements.iter().rfind(|(_, it)| created_by(it).contains(index)) else { continue };
+        let mut of_table = candidates.iter().filter(|candidate| candidate.table == index.table);
+        if let Some(twin) = of_table.find(|candidate| index.is_defined_as(statement, &candidate.definition)) {
+            renamed.insert(index, twin.name.clone());
         }
     }
     Ok(renamed)
@@ -244,6 +243,33 @@ impl Object {
         if self.kind == Kind::Index { self.name.clone() } else { format!("{}.{}", self.table, self.name) }
     }
 
+    fn is_primary_key(&self) -> bool {
+        self.name.ends_with("_pkey")
+    }
+
+    /// Whether this index, which `statement` creates, has that definition.
+    fn is_defined_as(&self, statement: &str, definition: &Definition) -> bool {
+        let as_constraint = definition.constraint_name(&self.table);
+        if self.is_primary_key() {
+            let expected = statement.lines().find_map(|line| unique_name(&self.table, line, "PRIMARY KEY"));
+            expected.is_some() && as_constraint == expected
+        } else if statement.contains("CREATE TABLE") {
+            as_constraint.as_ref() == Some(&self.name)
+        } else {
+            Definition::of(statement) == *definition
+        }
+    }
+
+    /// The SQL that turns the index `other` into this one.
+    fn take_over(&self, other: &str) -> String {
+        let Self { table, name, .. } = self;
+        if self.is_primary_key() {
+            format!("ALTER TABLE {table} ADD CONSTRAINT {name} PRIMARY KEY USING INDEX {other};")
+        } else {
+            format!("ALTER INDEX {other} RENAME TO {name};")
+        }
+    }
+
     fn repair(&self) -> String {
         let Self { kind, table, name } = self;
         if *kind == Kind::Trigger {
@@ -278,7 +304,7 @@ mod tests {
         let url = tokio::task::spawn_blocking(stint_testbed::postgres::fresh_database).await.unwrap();
         let mut connection = PgConnection::connect(&url).await.unwrap();
         migrations::postgres().run(&mut connection).await.unwrap();
-        let indexes = EXPECTED.keys().filter(|object| object.kind == Kind::Index && !object.name.ends_with("_pkey"));
+        let indexes = EXPECTED.keys().filter(|object| object.kind == Kind::Index && !object.is_primary_key());
         for Object { name, .. } in indexes {
             fetch_unless_locked(&mut connection, &format!("ALTER INDEX {name} RENAME TO \"New\"")).await.unwrap();
             let [warning] = incomplete(&mut connection).await.unwrap().try_into().unwrap();
@@ -309,6 +335,37 @@ mod tests {
             fetch_unless_locked(&mut transaction, &replace).await.unwrap();
             let [warning] = incomplete(&mut transaction).await.unwrap().try_into().unwrap();
             assert_eq!(warning.remedy.contains("RENAME"), is_same, "{rebuilt}: {warning}");
+            transaction.rollback().await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_unique_index_in_place_of_a_primary_key_needs_no_restore_in_postgres() {
+        let url = tokio::task::spawn_blocking(stint_testbed::postgres::fresh_database).await.unwrap();
+        let mut connection = PgConnection::connect(&url).await.unwrap();
+        migrations::postgres().run(&mut connection).await.unwrap();
+        for Object { table, name, .. } in EXPECTED.keys().filter(|object| object.is_primary_key()) {
+            let query = format!("SELECT pg_get_indexdef('{name}'::regclass)");
+            let rows = fetch_unless_locked(&mut connection, &query).await.unwrap();
+            let (create,) = <(String,)>::from_row(&rows[0]).unwrap();
+            let mut transaction = connection.begin().await.unwrap();
+            let drop = format!("ALTER TABLE {table} DROP CONSTRAINT {name} CASCADE");
+            fetch_unless_locked(&mut transaction, &drop).await.unwrap();
+            let advice = async |connection: &mut PgConnection| {
+                let warnings = incomplete(connection).await.unwrap().into_iter();
+                warnings.filter(|warning| warning.problem.contains(name)).map(|it| it.remedy).collect::<Vec<_>>()
+            };
+
+            // An index that isn't unique is no replacement.
+            let plain = create.replace("UNIQUE ", "").replace(name, "plain");
+            fetch_unless_locked(&mut transaction, &plain).await.unwrap();
+            assert!(advice(&mut transaction).await[0].contains("restore the dump"), "{name}");
+
+            fetch_unless_locked(&mut transaction, &create.replace(name, "rebuilt")).await.unwrap();
+            let [remedy] = advice(&mut transaction).await.try_into().unwrap();
+            assert!(remedy.contains("PRIMARY KEY USING INDEX rebuilt"), "{name}: {remedy}");
+            fetch_unless_locked(&mut transaction, remedy.split('`').nth(1).unwrap()).await.unwrap();
+            assert_eq!(advice(&mut transaction).await, [""; 0]);
             transaction.rollback().await.unwrap();
         }
     }

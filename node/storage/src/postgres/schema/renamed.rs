@@ -1,5 +1,7 @@
 //! Recognizes an index that was renamed, or rebuilt under another name, by its definition.
 
+use std::collections::BTreeSet;
+
 use sqlx::{FromRow as _, PgConnection};
 
 use crate::postgres::connection::fetch_unless_locked;
@@ -17,6 +19,7 @@ pub(super) struct Definition {
 
 /// A valid index of the database.
 pub(super) struct Index {
+    pub(super) table: String,
     /// As SQL, so quoted if necessary.
     pub(super) name: String,
     pub(super) definition: Definition,
@@ -46,16 +49,18 @@ impl Definition {
     }
 }
 
-/// The valid indexes of one of Stint's tables, except for its primary key.
-pub(super) async fn indexes_of(connection: &mut PgConnection, table: &str) -> sqlx::Result<Vec<Index>> {
+/// The valid indexes of some of Stint's tables, except for their primary keys.
+pub(super) async fn indexes_of(connection: &mut PgConnection, tables: BTreeSet<&str>) -> sqlx::Result<Vec<Index>> {
     let query = format!(
-        "SELECT indexrelid::regclass::text, pg_get_indexdef(indexrelid) FROM pg_index
-         WHERE indrelid = to_regclass('{table}') AND indisvalid AND NOT indisprimary"
+        "SELECT of_table, indexrelid::regclass::text, pg_get_indexdef(indexrelid)
+         FROM unnest('{{{}}}'::text[]) AS of_table JOIN pg_index ON indrelid = to_regclass(of_table)
+         WHERE indisvalid AND NOT indisprimary",
+        Vec::from_iter(tables).join(",")
     );
     let mut indexes = Vec::new();
     for row in fetch_unless_locked(connection, &query).await? {
-        let (name, statement) = <(String, String)>::from_row(&row)?;
-        indexes.push(Index { name, definition: Definition::of(&statement) });
+        let (table, name, statement) = <(String, String, String)>::from_row(&row)?;
+        indexes.push(Index { table, name, definition: Definition::of(&statement) });
     }
     Ok(indexes)
 }
