@@ -9,11 +9,18 @@ use toml::{Table, Value};
 use super::source::Source;
 use super::text::split_list;
 
-/// The file as people get it. They may use it as their configuration, so the retentions are commented out.
+/// The file as people get it. They may use it as their configuration, so a setting is commented out, as `#key = value`,
+/// if writing its default has an effect.
 pub(super) const DEFAULTS_FILE: &str = include_str!("../config.default.toml");
 
 /// All settings with their defaults and descriptions.
-pub(super) static DEFAULTS: LazyLock<String> = LazyLock::new(|| DEFAULTS_FILE.replace("\n#keep_", "\nkeep_"));
+pub(super) static DEFAULTS: LazyLock<String> =
+    LazyLock::new(|| DEFAULTS_FILE.split_inclusive('\n').map(uncommented).collect());
+
+/// A comment has a space after its `#`, and a setting that is commented out has none.
+fn uncommented(line: &str) -> &str {
+    line.strip_prefix('#').filter(|rest| rest.starts_with(char::is_alphabetic)).unwrap_or(line)
+}
 
 /// All settings with their defaults, in the order of `config.default.toml`.
 pub(super) struct Schema {
