@@ -147,7 +147,7 @@ chart:
 	install -D -m 644 -t compose/kubernetes/chart/files dashboards/*.json
 	install -D -m 644 -t compose/kubernetes/chart/files/rules dashboards/rules/*.yml
 
-## Measures Stint next to nginx, PostgreSQL and Redis, with 10,000 links and with SIZE (a million). Takes an hour.
+## Measures Stint next to nginx, PostgreSQL and Redis, with 10,000 links and with SIZE (a million). Takes 90 minutes.
 bench:
 	.ci/bench
 
