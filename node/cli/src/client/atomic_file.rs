@@ -1,11 +1,14 @@
 //! Writes a file so that it appears complete or not at all.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use stint_model::durable::sync_directory_of;
+
+const USUAL_MODE: u32 = 0o666;
+const PRIVATE_MODE: u32 = 0o600;
 
 /// A temporary file next to the final one. If it is dropped without [`AtomicFile::commit`], it is removed. If the path
 /// already exists and isn't a regular file (`/dev/null`, a pipe), or if the shell has opened it (`/dev/stdout`), it is
@@ -18,13 +21,14 @@ pub(super) struct AtomicFile {
 }
 
 impl AtomicFile {
+    /// Creates a file. If it replaces another one, the same users can read it.
     pub(super) fn create(path: &Path) -> io::Result<Self> {
-        Self::create_with_mode(path, 0o666)
+        Self::create_with_mode(path, USUAL_MODE)
     }
 
     /// Creates a file that only its owner can read, for secrets.
     pub(super) fn create_private(path: &Path) -> io::Result<Self> {
-        Self::create_with_mode(path, 0o600)
+        Self::create_with_mode(path, PRIVATE_MODE)
     }
 
     fn create_with_mode(path: &Path, mode: u32) -> io::Result<Self> {
@@ -43,7 +47,12 @@ impl AtomicFile {
         let temporary = PathBuf::from(temporary);
         // Remove a temporary file left by a killed command, because it would keep its old permissions.
         let _ = fs::remove_file(&temporary);
-        let file = File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
+        let model = if mode == PRIVATE_MODE { None } else { fs::metadata(&target).ok() };
+        let first_mode = if model.is_some() { PRIVATE_MODE } else { mode };
+        let file = File::options().write(true).create_new(true).mode(first_mode).open(&temporary)?;
+        if let Some(model) = model {
+            copy_access(&model, &file);
+        }
         Ok(Self { writer: BufWriter::new(file), paths: Some((temporary, target)) })
     }
 
@@ -66,6 +75,15 @@ impl Drop for AtomicFile {
             let _ = fs::remove_file(temporary);
         }
     }
+}
+
+/// Gives `file` the owner, group and permissions of `model`, as far as this user and the file system allow.
+fn copy_access(model: &Metadata, file: &File) {
+    const OF_GROUP: u32 = 0o070;
+    let has_same_group = fchown(file, None, Some(model.gid())).is_ok();
+    let allowed = if has_same_group { USUAL_MODE } else { USUAL_MODE & !OF_GROUP };
+    let _ = file.set_permissions(Permissions::from_mode(model.mode() & allowed));
+    let _ = fchown(file, Some(model.uid()), None);
 }
 
 /// Where a chain of symbolic links ends: at a file, which may be missing, or at an open descriptor.
@@ -109,6 +127,20 @@ mod tests {
         write_secret(&dir.path().join("first"));
         assert_eq!(fs::read_to_string(dir.path().join("missing")).unwrap(), "new");
         assert!(AtomicFile::create(&dir.path().join("loop")).is_err());
+    }
+
+    #[test]
+    fn a_replaced_file_keeps_its_permissions_unless_it_gets_secrets() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        fs::write(&path, "old").unwrap();
+        for mode in [0o600, 0o640, 0o400, 0o666] {
+            fs::set_permissions(&path, Permissions::from_mode(mode)).unwrap();
+            AtomicFile::create(&path).unwrap().commit().unwrap();
+            assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, mode);
+        }
+        write_secret(&path);
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
     }
 
     #[test]
