@@ -9,7 +9,7 @@ use sqlx::{FromRow as _, PgConnection};
 use stint_model::domain::warning::Warning;
 
 use super::newest_known;
-use super::renamed::{Definition, indexes_of};
+use super::renamed::{Definition, Index, indexes_of};
 use crate::migrations;
 use crate::postgres::connection::fetch_unless_locked;
 
@@ -169,12 +169,12 @@ fn lacks(effect: &str, missing: &[&Object]) -> Warning {
     )
 }
 
-/// The missing indexes that exist under another name, each with that name.
+/// The missing indexes that exist under another name, each with the index that takes its place.
 async fn find_renamed<'a>(
     connection: &mut PgConnection,
     version: i64,
     missing: &[&'a Object],
-) -> sqlx::Result<BTreeMap<&'a Object, String>> {
+) -> sqlx::Result<BTreeMap<&'a Object, Index>> {
     let mut renamed = BTreeMap::new();
     let indexes: Vec<_> = missing.iter().copied().filter(|object| object.kind == Kind::Index).collect();
     if indexes.is_empty() {
@@ -188,7 +188,7 @@ async fn find_renamed<'a>(
         let Some((_, statement)) = statements.iter().rfind(|(_, it)| created_by(it).contains(index)) else { continue };
         let mut of_table = candidates.iter().filter(|candidate| candidate.table == index.table);
         if let Some(twin) = of_table.find(|candidate| index.is_defined_as(statement, &candidate.definition)) {
-            renamed.insert(index, twin.name.clone());
+            renamed.insert(index, twin.clone());
         }
     }
     Ok(renamed)
@@ -261,12 +261,12 @@ impl Object {
     }
 
     /// The SQL that turns the index `other` into this one.
-    fn take_over(&self, other: &str) -> String {
+    fn take_over(&self, other: &Index) -> String {
         let Self { table, name, .. } = self;
         if self.is_primary_key() {
-            format!("ALTER TABLE {table} ADD CONSTRAINT {name} PRIMARY KEY USING INDEX {other};")
+            format!("ALTER TABLE {table} ADD CONSTRAINT {name} PRIMARY KEY {};", other.as_primary_key())
         } else {
-            format!("ALTER INDEX {other} RENAME TO {name};")
+            format!("ALTER INDEX {} RENAME TO {name};", other.name)
         }
     }
 
@@ -361,11 +361,17 @@ mod tests {
             fetch_unless_locked(&mut transaction, &plain).await.unwrap();
             assert!(advice(&mut transaction).await[0].contains("restore the dump"), "{name}");
 
-            fetch_unless_locked(&mut transaction, &create.replace(name, "rebuilt")).await.unwrap();
-            let [remedy] = advice(&mut transaction).await.try_into().unwrap();
-            assert!(remedy.contains("PRIMARY KEY USING INDEX rebuilt"), "{name}: {remedy}");
-            fetch_unless_locked(&mut transaction, remedy.split('`').nth(1).unwrap()).await.unwrap();
-            assert_eq!(advice(&mut transaction).await, [""; 0]);
+            let as_index = create.replace(name, "rebuilt");
+            let as_constraint = format!("{as_index}; ALTER TABLE {table} ADD UNIQUE USING INDEX rebuilt");
+            for replacement in [as_index, as_constraint] {
+                let mut attempt = transaction.begin().await.unwrap();
+                fetch_unless_locked(&mut attempt, &replacement).await.unwrap();
+                let [remedy] = advice(&mut attempt).await.try_into().unwrap();
+                assert!(remedy.contains("PRIMARY KEY"), "{name}: {remedy}");
+                fetch_unless_locked(&mut attempt, remedy.split('`').nth(1).unwrap()).await.unwrap();
+                assert_eq!(advice(&mut attempt).await, [""; 0]);
+                attempt.rollback().await.unwrap();
+            }
             transaction.rollback().await.unwrap();
         }
     }

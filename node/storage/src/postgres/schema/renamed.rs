@@ -8,7 +8,7 @@ use crate::postgres::connection::fetch_unless_locked;
 
 /// What an index contains, whatever its name is. Postgres prints a definition with other parentheses and casts than the
 /// migration has, so these don't count. Neither do storage options, such as `fillfactor`.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Definition {
     is_unique: bool,
     /// Such as `btree`.
@@ -18,11 +18,25 @@ pub(super) struct Definition {
 }
 
 /// A valid index of the database.
+#[derive(Clone)]
 pub(super) struct Index {
     pub(super) table: String,
     /// As SQL, so quoted if necessary.
     pub(super) name: String,
     pub(super) definition: Definition,
+    /// Whether it belongs to a `UNIQUE` constraint.
+    is_constraint: bool,
+}
+
+impl Index {
+    /// What follows `PRIMARY KEY` to make one from this index. That of a constraint can't be used again.
+    pub(super) fn as_primary_key(&self) -> String {
+        if self.is_constraint {
+            format!("({})", self.definition.words.join(", "))
+        } else {
+            format!("USING INDEX {}", self.name)
+        }
+    }
 }
 
 impl Definition {
@@ -52,15 +66,16 @@ impl Definition {
 /// The valid indexes of some of Stint's tables, except for their primary keys.
 pub(super) async fn indexes_of(connection: &mut PgConnection, tables: BTreeSet<&str>) -> sqlx::Result<Vec<Index>> {
     let query = format!(
-        "SELECT of_table, indexrelid::regclass::text, pg_get_indexdef(indexrelid)
+        "SELECT of_table, indexrelid::regclass::text, pg_get_indexdef(indexrelid),
+                EXISTS (SELECT FROM pg_constraint WHERE conindid = indexrelid AND contype = 'u')
          FROM unnest('{{{}}}'::text[]) AS of_table JOIN pg_index ON indrelid = to_regclass(of_table)
          WHERE indisvalid AND NOT indisprimary",
         Vec::from_iter(tables).join(",")
     );
     let mut indexes = Vec::new();
     for row in fetch_unless_locked(connection, &query).await? {
-        let (table, name, statement) = <(String, String, String)>::from_row(&row)?;
-        indexes.push(Index { table, name, definition: Definition::of(&statement) });
+        let (table, name, statement, is_constraint) = <(String, String, String, bool)>::from_row(&row)?;
+        indexes.push(Index { table, name, definition: Definition::of(&statement), is_constraint });
     }
     Ok(indexes)
 }
