@@ -174,15 +174,23 @@ fn is_hint(line: &str) -> bool {
     line.starts_with("sep=")
 }
 
-/// The table whose column of targets the user has chosen by its number. If words stand above the first target, their
-/// row is the header.
+/// The table whose column of targets the user has chosen by its number. For an update, that of short URLs is enough. If
+/// words stand above the column's first URL, their row is the header.
 fn with_numbered_target(rows: &[Sampled<'_>], numbered: &[(String, Field)], settings: &Settings) -> Option<Shape> {
-    let (number, _) = numbered.iter().rfind(|(_, field)| *field == Field::Url)?;
+    let column_of = |wanted: Field| numbered.iter().rfind(|(_, field)| *field == wanted);
+    let (number, field) = match column_of(Field::Url) {
+        None if !settings.needs_targets => column_of(Field::ShortUrl)?,
+        of_targets => of_targets?,
+    };
     let target = |row: &str| by_number(number, &cells(row, widest_delimiter(row))).map(|cell| cell.trim().to_owned());
     let is_address = |cell: String| !cell.contains(' ') && cell.contains(['/', '.']);
     let is_link = |row: &str| row.contains("://") || row.starts_with('/') || target(row).is_some_and(is_address);
     let (above, links) = rows.split_at(rows.iter().position(|(_, row)| is_link(row)).unwrap_or(0));
     let (_, first) = links.first()?;
+    let may_miss_targets = *field != Field::Url && !likely_columns(links, settings).is_empty();
+    if may_miss_targets {
+        return None;
+    }
     let delimiter =
         if cells(first, widest_delimiter(first)).len() == 1 && number != "1" { b' ' } else { widest_delimiter(first) };
     // A row with digits is more likely a link. As such, it is refused instead of lost.

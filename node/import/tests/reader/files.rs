@@ -116,6 +116,20 @@ fn columns_without_known_names_can_be_chosen() {
 }
 
 #[test]
+fn an_update_without_headings_needs_no_column_of_targets() {
+    let columns = [("1".into(), Field::ShortUrl), ("2".into(), Field::Title)];
+    let update = Options { columns: columns.into(), update: true, ..options() };
+    let rows = "https://sho.rt/one,First\nhttps://sho.rt/two,Second\n";
+    let expected = read_with(format!("short_url,title\n{rows}"), &update).unwrap();
+    assert_eq!(expected.len(), 2);
+    assert_eq!(read_with(rows, &update), Ok(expected));
+
+    // A column that may have new targets isn't dropped.
+    let with_targets = rows.replace('\n', ",https://example.net/new\n");
+    assert_has(read_with(with_targets, &update).unwrap_err(), &["3=url"]);
+}
+
+#[test]
 fn a_file_that_cannot_be_read_is_told_why() {
     for (file, cause) in [
         (&b"\xD0\xCF\x11\xE0\xA1\xB1"[..], "old Excel file"),
