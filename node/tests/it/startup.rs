@@ -4,11 +4,8 @@ use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
-use std::process::Stdio;
 
-use tokio::io::{AsyncBufReadExt as _, BufReader};
-
-use crate::support::{DEADLINE, Program, command, run};
+use crate::support::{Program, banner_of_dev, command, run};
 
 /// Runs `stint` with these arguments and environment. Checks that it exits with `code` and one line on stderr.
 pub(crate) async fn error_line(arguments: &[&str], environment: &[(&str, &str)], code: i32) -> String {
@@ -138,19 +135,7 @@ async fn config_show_masks_secrets_and_config_check_says_ok() {
 async fn banner(data: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> (tokio::process::Child, String) {
     let ports =
         ["dev", "--data-dir", data.to_str().unwrap(), "--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"];
-    let mut command = command(&[&ports[..], arguments].concat());
-    let mut child = command.envs(environment.iter().copied()).stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let read = async {
-        let mut banner = String::new();
-        while !banner.contains("curl") {
-            banner += &lines.next_line().await.unwrap().expect("it starts");
-            banner.push('\n');
-        }
-        banner
-    };
-    let banner = tokio::time::timeout(DEADLINE, read).await.expect("it says that it is ready");
-    (child, banner)
+    banner_of_dev(command(&[&ports[..], arguments].concat()).envs(environment.iter().copied())).await
 }
 
 /// Runs the `curl` line of the banner. Returns the status of the answer, and the line.

@@ -181,6 +181,12 @@ impl Program {
     }
 }
 
+/// Starts `stint dev` and reads its banner. The log until then goes to the test's output.
+pub(crate) async fn banner_of_dev(command: &mut Command) -> (Child, String) {
+    let _log = CapturedLog::of(command);
+    banner_of(command, "curl").await
+}
+
 /// Starts the program and reads its output up to a line that contains `last`.
 async fn banner_of(command: &mut Command, last: &str) -> (Child, String) {
     let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");

@@ -31,7 +31,7 @@ pub(crate) use self::browser::{Browser, addresses};
 pub(crate) use self::cluster::{Cluster, SECRET, create_orders, draw, last_line};
 pub(crate) use self::node::{TestNode, open};
 pub(crate) use self::page::{commands, shell};
-pub(crate) use self::process::{Program, command, run, run_client};
+pub(crate) use self::process::{Program, banner_of_dev, command, run, run_client};
 pub(crate) use self::resp::RespClient;
 
 /// The repository's list of 20,000 real URLs.
