@@ -184,7 +184,9 @@ impl Program {
 /// Starts `stint dev` and reads its banner. The log until then goes to the test's output.
 pub(crate) async fn banner_of_dev(command: &mut Command) -> (Child, String) {
     let _log = CapturedLog::of(command);
-    banner_of(command, "curl").await
+    let (child, banner) = banner_of(command, "curl").await;
+    assert!(banner.contains("curl"), "it starts: {banner}");
+    (child, banner)
 }
 
 /// Starts the program and reads its output up to a line that contains `last`.
