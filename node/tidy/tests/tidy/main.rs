@@ -156,7 +156,7 @@ fn the_commands_of_the_readme_exist_and_are_tested() {
     let smoke = ["compose/smoke", "compose/smoke.d/steps", "compose/smoke.d/operations"].map(read).concat();
     expect_none(&readme::commands(&text, &read("Makefile"), &smoke));
     assert!(text.contains("`make test`"), "the README doesn't say how to run the tests");
-    assert!(read(".ci/run").contains("\nstep make test\n"), "CI doesn't run the tests as the README does");
+    assert!(read(".ci/run").contains("\nstep .ci/bare make test\n"), "CI doesn't run the tests as the README does");
 }
 
 #[test]
