@@ -20,7 +20,7 @@ ARG PREBUILT_BASE=debian:bookworm-slim
 
 # The settings of all images of Stint.
 FROM scratch AS stint
-ARG VERSION=0.1.4
+ARG VERSION=0.1.5
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Stint" \
       org.opencontainers.image.description="A distributed ID-generation cluster, and a URL shortener built on it" \
@@ -75,7 +75,8 @@ RUN apt-get update -qq \
  && rm -rf /var/lib/apt/lists/*
 WORKDIR /build
 COPY --from=plan /plan /build
-# A separate layer for the dependencies. It is only built again if a manifest or the lock file has changed.
+# A separate layer for the dependencies. It is only built again if a manifest or the lock file has changed in more
+# than the version.
 RUN cargo build --profile dist --locked -p stint --bin stint
 COPY . /build
 # `touch` is necessary because cargo compares the times of files: the real sources may be older than the compiled stubs.
