@@ -18,7 +18,7 @@ quick test test-slow test-loadtest explore: export RUST_TEST_THREADS ?= $(shell 
 # The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.
 IN_MEMORY = $(shell [ -z "$$TMPDIR" ] && [ "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -gt 4000000 ] 2>/dev/null && \
 	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
-CARGO_TEST = $(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test
+CARGO_TEST = $(if $(LONG),TEST_LONG=1,$(IN_MEMORY)) cargo test
 
 ## Lists the targets. This is what `make` does without a target.
 help:
@@ -42,7 +42,7 @@ quick:
 	cargo test --quiet --workspace --exclude stint-loadtest --exclude stint-allocator \
 		--lib --test reader --test tidy --test stint_allocator -- $(WITHOUT_SERVERS) $(ONLY)
 
-## Installs Postgres, Redis and libfaketime if they are missing, and runs all but the slow tests. Any test, slow or not: ONLY=links::  More data: LONG=1
+## Installs what is missing, such as Postgres and Redis, and runs all but the slow tests. Any test, slow or not: ONLY=links::  More data: LONG=1
 test: tools
 	@$(CARGO_TEST) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY),-- $(SLOW:%=--skip=%))
 	@$(if $(ONLY),:,echo 'All passed. `make test-slow` runs the rest from the same build: more faults, the simulation, and older releases.')

@@ -41,11 +41,15 @@ pub(crate) fn real_urls() -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
+/// Whether the tests were started with `make test LONG=1`, and so use all their data.
+#[expect(clippy::disallowed_methods, reason = "a switch of the tests")]
+pub(crate) fn is_long() -> bool {
+    std::env::var("TEST_LONG").is_ok_and(|value| !value.is_empty())
+}
+
 /// Every fortieth URL of `real_urls`, from `offset` on. `make test LONG=1` gives all of them.
 pub(crate) fn some_real_urls(offset: usize) -> Vec<String> {
-    #[expect(clippy::disallowed_methods, reason = "a switch of the tests")]
-    let is_long = std::env::var("TEST_ALL_URLS").is_ok_and(|value| !value.is_empty());
-    if is_long { real_urls() } else { real_urls().into_iter().skip(offset).step_by(40).collect() }
+    if is_long() { real_urls() } else { real_urls().into_iter().skip(offset).step_by(40).collect() }
 }
 
 /// Calls `work` for each item, `jobs` at a time. The results have the order of the items.

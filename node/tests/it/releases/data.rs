@@ -19,7 +19,7 @@ use tokio::runtime;
 use super::RECORDED;
 use crate::support::fleet::ready;
 use crate::support::{
-    Client, Cluster, Redis, SECRET, TestNode, countries, fresh_database, in_parallel, open, run, shell,
+    Client, Cluster, Redis, SECRET, TestNode, countries, fresh_database, in_parallel, is_long, open, run, shell,
 };
 
 /// `record.py` uses the same values.
@@ -75,7 +75,7 @@ async fn open_dev_directory(release: &Path) {
 
 #[test]
 fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
-    for_each(releases(), async |release| {
+    for_each(sample(releases()), async |release| {
         let cluster = Cluster::of(1).start_all().await;
         let database = tokio::task::spawn_blocking(fresh_database).await.unwrap();
         unpack(&release.join("dev.tar.gz"), cluster.dir.path());
@@ -152,7 +152,7 @@ async fn open_fleet(release: &Path) {
 
 #[test]
 fn the_export_of_each_release_is_imported_whole() {
-    for_each(releases(), async |release| {
+    for_each(sample(releases()), async |release| {
         // Without this file, a node accepts no rules for countries.
         let mmdb = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&mmdb, countries::file(&[(127, "DE")])).unwrap();
@@ -186,9 +186,8 @@ fn the_export_of_each_release_is_imported_whole() {
 fn the_allocators_export_of_each_release_is_imported_whole() {
     // The import checks that the old allocators are down, so no other test may listen on their addresses meanwhile.
     let _lock = recorded_addresses();
-    let with_export: Vec<_> = releases().filter(|release| release.join("allocators.export.gz").exists()).collect();
-    assert!(!with_export.is_empty());
-    for_each(with_export.into_iter(), async |release| {
+    let with_export = releases().filter(|release| release.join("allocators.export.gz").exists());
+    for_each(sample(with_export), async |release| {
         let cluster = Cluster::of(1).start_all().await;
         std::fs::write(cluster.dir.path().join("export"), unzipped(&release.join("allocators.export.gz"))).unwrap();
         let import = format!("stint cluster import export --allocators {}", cluster.allocators());
@@ -208,19 +207,29 @@ fn recorded_addresses() -> File {
     lock_file
 }
 
-/// The directory of each recorded release.
+/// The directory of each recorded release, in the order of the manual's table of formats: the oldest comes first.
 fn releases() -> impl Iterator<Item = PathBuf> {
+    let manual =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/releases.md")).unwrap();
     let entries = std::fs::read_dir(RECORDED).unwrap().map(|entry| entry.unwrap().path());
-    let releases: Vec<_> = entries.filter(|path| path.is_dir()).collect();
+    let mut releases: Vec<_> = entries.filter(|path| path.is_dir()).collect();
     assert!(releases.len() >= 2, "{releases:?}");
+    releases.sort_by_key(|release| manual.find(release.file_name().unwrap().to_str().unwrap()).unwrap());
     releases.into_iter()
 }
 
-/// The directory of the last release in the manual's table of formats.
 fn latest() -> PathBuf {
-    let manual =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/releases.md")).unwrap();
-    releases().max_by_key(|release| manual.find(release.file_name().unwrap().to_str().unwrap()).unwrap()).unwrap()
+    releases().last().unwrap()
+}
+
+/// The oldest and the newest of these releases. `make test-slow LONG=1` gives all of them.
+fn sample(releases: impl Iterator<Item = PathBuf>) -> impl Iterator<Item = PathBuf> {
+    let mut releases: Vec<_> = releases.collect();
+    assert!(releases.len() >= 2, "{releases:?}");
+    if !is_long() {
+        releases.drain(1..releases.len() - 1);
+    }
+    releases.into_iter()
 }
 
 /// Tests two releases at a time. Each runs in a thread with its name, which the message of a failure shows.
