@@ -119,7 +119,7 @@ class TlsServer(Server):
             subprocess.run(command, cwd=directory, check=True, capture_output=True)
 
         directory.mkdir()
-        create("authority")
+        create("authority", "-addext", "keyUsage=keyCertSign")  # Python 3.13 demands it.
         extensions = ["-addext", f"subjectAltName=IP:{name}", "-addext", "basicConstraints=CA:FALSE"]
         create("server", "-CA", "authority.pem", "-CAkey", "authority.key", *extensions)
         self.authority = directory / "authority.pem"

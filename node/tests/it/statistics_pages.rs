@@ -106,10 +106,14 @@ async fn every_share_of_a_team_is_listed() {
 
 #[tokio::test]
 async fn imported_clicks_are_explained_instead_of_denied() {
+    const NEVER_CLICKED: &str = "No click was counted yet";
     let node = TestNode::start().await;
     let imported = json!([{ "url": "https://example.com/", "alias": "old", "restore": { "clicks": 1559 } }]);
     assert_eq!(node.client().post("/api/v1/links/bulk", &imported).await.status, 200);
-    let page = Browser::signed_in(&node.client(), &node.key).await.open("/ui/links/old").await;
+    let browser = Browser::signed_in(&node.client(), &node.key).await;
+    let page = browser.open("/ui/links/old").await;
     assert!(page.text().contains("includes 1,559 clicks without a date"), "{}", page.text());
-    assert!(!page.text().contains("Nobody has clicked"));
+    assert!(!page.text().contains(NEVER_CLICKED));
+    node.client().create(&json!({ "url": "https://example.com/new", "alias": "new" })).await;
+    assert!(browser.open("/ui/links/new").await.text().contains(NEVER_CLICKED));
 }

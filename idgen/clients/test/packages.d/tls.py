@@ -16,6 +16,8 @@ SERVERS = [
     ("misnamed", "ours", "DNS:other.example"),
 ]
 CERTIFICATE = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+# From 3.13 on, Python trusts no authority without this.
+SIGNS = "-addext keyUsage=keyCertSign"
 
 
 class Proxy:
@@ -43,7 +45,7 @@ class Proxy:
 
     def create_certificates(self) -> None:
         for name in ("ours", "theirs", "unused"):
-            self.files.run(f"{CERTIFICATE} -subj /CN={name} -keyout {name}.key -out {name}.pem")
+            self.files.run(f"{CERTIFICATE} -subj /CN={name} -keyout {name}.key -out {name}.pem {SIGNS}")
         for name, authority, host in SERVERS:
             self.files.run(
                 f"{CERTIFICATE} -subj /CN={name} -keyout {name}.key -out {name}.pem -CA {authority}.pem "

@@ -22,7 +22,7 @@ async fn a_distant_node_queues_and_counts_many_clicks_in_each_transaction() {
     let counted = "stint_clicks_total{outcome=\"counted\"}";
     eventually("all clicks are counted", || async { admin.sample(counted).await == Some(LINKS) }).await;
     let transactions = site.primary.statements("DELETE FROM click_queue WHERE id = ANY");
-    assert!(transactions <= 8, "{transactions} transactions");
+    assert!((1..=8).contains(&transactions), "{transactions} transactions");
     let clicked_once = "SELECT count(*) FROM click_totals JOIN links USING (key) WHERE clicks = 1";
     assert_eq!(site.primary.number(clicked_once), LINKS);
 }

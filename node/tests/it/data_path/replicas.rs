@@ -27,10 +27,11 @@ async fn lookups_on_a_replica_share_statements_and_a_failed_batch_goes_to_the_pr
     standby.set_round_trip(20);
     let node = site.node(&[]).await;
     until_replicas_answer(&node).await;
-    let before = standby.statements(FIND_LINKS) + standby.statements(FIND_ALIASES);
+    let before = [FIND_LINKS, FIND_ALIASES].map(|lookup| standby.statements(lookup));
     node.follow(10..330).await;
-    let statements = standby.statements(FIND_LINKS) + standby.statements(FIND_ALIASES) - before;
-    assert!(statements < 640 / 3, "{statements} statements for 640 lookups");
+    let links = standby.statements(FIND_LINKS) - before[0];
+    let aliases = standby.statements(FIND_ALIASES) - before[1];
+    assert!(links > 0 && aliases > 0 && links + aliases < 640 / 3, "{links} + {aliases} statements for 640 lookups");
     assert!(node.found_in("replica").await > 200);
 
     // Only the standby lacks the table.
