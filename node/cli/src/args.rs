@@ -50,6 +50,7 @@ Examples:
   stint --listen 0.0.0.0:80 --public-url https://sho.rt
   stint links create https://example.com/    shorten a URL
   stint links import urls.txt                shorten all URLs in a file, one per line
+  export STINT_KEY=$(cat stint-data/admin.key)
   stint namespaces create orders             create a sequence of unique IDs
   stint ids orders --count 3                 get three of them
   stint demo                                 try an ID cluster of three processes, and kill its leader

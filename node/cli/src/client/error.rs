@@ -29,7 +29,7 @@ pub(super) enum ClientError {
     #[error("{}", one_line(.0))]
     Refused(Box<Rejection>),
     /// The server requires an API key, but none was sent.
-    #[error("{}; give a key with --key or STINT_KEY", one_line(.0))]
+    #[error("{}; give a key with --key or STINT_KEY (`stint dev` has one in stint-data/admin.key)", one_line(.0))]
     KeyNeeded(Box<Rejection>),
     /// This response doesn't come from Stint.
     #[error("{url} answered {status}{hint}")]

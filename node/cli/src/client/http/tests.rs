@@ -103,7 +103,8 @@ fn the_error_for_a_missing_key_tells_how_to_set_one() {
     let problem =
         r#"{"type":"/docs/problems/unauthorized","title":"t","status":401,"detail":"no key","request_id":"1"}"#;
     let refused = |anonymous| Answer { body: problem.into(), anonymous, ..answer(401) }.success().unwrap_err();
-    let line = "no key (t, status 401, request 1); give a key with --key or STINT_KEY";
+    let line = "no key (t, status 401, request 1); give a key with --key or STINT_KEY (`stint dev` has one in \
+                stint-data/admin.key)";
     assert_eq!(refused(true).to_string(), line);
     assert_eq!(refused(false).to_string(), "no key (t, status 401, request 1)");
     assert!(refused(true).status() == Some(401) && refused(false).status() == Some(401));
