@@ -12,9 +12,11 @@ SLOW = every_seed_keeps_every_invariant _of_each_release_ _of_each_earlier_relea
 	$(patsubst %,cluster::%::,clocks health identity lost members older_data settings sickness tls) \
 	$(patsubst %,data_path::%::,changes connecting distance edits managed privileges redis_services refusals replicas shared_cache shared_redis slow sources stuck timelines)
 # These tests often wait for servers, so more of them run at once than there are cores. Still more would be no faster.
-# `test-interop` runs one test for each core, because a browser or the clients in five languages keep several
-# processes busy.
-quick test test-slow test-loadtest explore: export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
+THREADS = $(or $(RUST_TEST_THREADS),$(shell expr $$(nproc) + 2))
+quick test test-slow test-loadtest explore: export RUST_TEST_THREADS := $(THREADS)
+# In `test-interop`, that is true only of these. The others get a core each, because a browser or the clients in five
+# languages keep several processes busy.
+WAITING = dashboards:: https::ids_ outages:: patroni::
 # The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.
 IN_MEMORY = $(shell [ -z "$$TMPDIR" ] && [ "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -gt 4000000 ] 2>/dev/null && \
 	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
@@ -53,7 +55,8 @@ test-slow: tools
 
 ## Installs Chromium, nginx, PgBouncer, Patroni, Prometheus and other languages, and tests Stint with them. Takes ONLY too.
 test-interop: tools-interop
-	$(IN_MEMORY) cargo test --test interop $(if $(ONLY),-- --nocapture $(ONLY))
+	$(IN_MEMORY) cargo test --test interop -- $(if $(ONLY),--nocapture $(ONLY),$(WAITING:%=--skip=%))
+	$(if $(ONLY),,$(IN_MEMORY) cargo test --test interop -- --test-threads=$(THREADS) $(WAITING))
 
 ## Runs the tests of the load tester.
 test-loadtest:

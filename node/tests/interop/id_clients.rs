@@ -1,29 +1,18 @@
-//! The clients in `idgen/clients`. Each follows the same rules, and together they never get an ID twice while nodes and
+//! The clients in `idgen/clients` follow the same rules, for each kind of ID. `id_faults` has them draw while nodes and
 //! allocators fail.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::OnceCell;
 
-use crate::support::{Cluster, DEADLINE, TestNode, create_orders, eventually, free_address, in_parallel};
+use crate::support::{DEADLINE, TestNode, free_address, in_parallel};
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
 pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
-
-/// The concurrent clients: each has a language, and a command that draws 400 IDs.
-const DRAWING: [(&str, &str); 6] = [
-    ("python", "next 400"),
-    ("python", "fork 200"),
-    ("javascript", "next 400"),
-    ("java", "next 400"),
-    ("go", "next 400"),
-    ("rust", "next 400"),
-];
 
 /// The directory with a test program for each language. They are built once. If a language isn't installed, this fails
 /// and names it.
@@ -212,65 +201,4 @@ async fn one_client_gives_each_of_100_tenants_1_2_3_across_restarts_with_few_thr
         client.ask("close").await;
         assert_eq!([client.ask("each t.1").await, client.ask("each t.new").await], ["closed"; 2], "{language}");
     }
-}
-
-/// Draws until `stop` is set, and returns all IDs. Any error fails the test.
-async fn draw(drawing: (&str, &str), servers: &str, key: &str, rounds: &AtomicU64, stop: &AtomicBool) -> Vec<u64> {
-    let (language, command) = drawing;
-    let mut client = TestClient::start(language).await;
-    client.open(servers, key, "orders").await;
-    let mut all = Vec::new();
-    while !stop.load(Ordering::Relaxed) {
-        let answer = client.ask(command).await;
-        let ids: Vec<u64> = answer.split(' ').map_while(|id| id.parse().ok()).collect();
-        assert_eq!(ids.len(), 400, "{language} answered {answer:.200}");
-        all.extend(ids);
-        rounds.fetch_add(1, Ordering::Relaxed);
-    }
-    all
-}
-
-/// Waits until each client has drawn three more times.
-pub(crate) async fn all_draw_more(rounds: &[AtomicU64]) {
-    let goals: Vec<u64> = rounds.iter().map(|rounds| rounds.load(Ordering::Relaxed) + 3).collect();
-    eventually("each client draws more IDs", || async {
-        rounds.iter().zip(&goals).all(|(rounds, goal)| rounds.load(Ordering::Relaxed) >= *goal)
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn clients_get_distinct_ids_without_errors_while_nodes_and_allocators_are_killed_and_paused() {
-    programs().await;
-    let mut cluster = Cluster::start_three().await;
-    let [first, second, third] =
-        [cluster.serve(1, &[]).await, cluster.serve(2, &[]).await, cluster.serve(3, &[]).await];
-    create_orders(&first.client()).await;
-    let servers = format!("{},{},{}", first.base, second.base, third.base);
-    let key = first.key.clone();
-    let (rounds, stop) = (<[AtomicU64; DRAWING.len()]>::default(), AtomicBool::new(false));
-
-    let drawing = in_parallel(DRAWING.len(), DRAWING.into_iter().zip(&rounds), |(drawing, rounds)| {
-        draw(drawing, &servers, &key, rounds, &stop)
-    });
-    let faults = async {
-        all_draw_more(&rounds).await;
-        first.kill().await;
-        all_draw_more(&rounds).await;
-        second.signal("STOP").await;
-        all_draw_more(&rounds).await;
-        let leader = cluster.wait_for_leader().await;
-        cluster.take(leader).kill().await;
-        all_draw_more(&rounds).await;
-        second.signal("CONT").await;
-        third.kill().await;
-        all_draw_more(&rounds).await;
-        stop.store(true, Ordering::Relaxed);
-    };
-    let mut ids = futures_util::future::join(drawing, faults).await.0.concat();
-
-    let count = ids.len();
-    ids.sort_unstable();
-    ids.dedup();
-    assert_eq!(ids.len(), count, "IDs were issued twice");
 }

@@ -17,9 +17,9 @@ use futures_util::future::{join_all, join5};
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use crate::id_clients::{LANGUAGES, TestClient, all_draw_more, programs};
+use crate::id_clients::{LANGUAGES, TestClient, programs};
 use crate::support::fleet::ready;
-use crate::support::{Cluster, Program, RespClient, free_address};
+use crate::support::{Cluster, Program, RespClient, eventually, free_address};
 
 /// The IDs of the namespace `orders`, and those of the ordered namespace `events`.
 const ORDERS: Range<u64> = 1 << 40..1 << 41;
@@ -156,6 +156,10 @@ impl Run {
             let leader = cluster.wait_for_leader().await;
             cluster.take(leader).kill().await;
             all_draw_more(&self.rounds).await;
+            // One node is dead, and a second one hangs.
+            nodes[0].signal("STOP").await;
+            all_draw_more(&self.rounds).await;
+            nodes[0].signal("CONT").await;
             nodes.insert(turn % 3, self.serve(cluster, turn % 3).await);
             cluster.start(leader, &[]).await;
             turn += 1;
@@ -167,8 +171,17 @@ impl Run {
         }
         all_draw_more(&self.rounds).await;
         self.is_over.set(true);
-        4 * turn
+        5 * turn
     }
+}
+
+/// Waits until each client has drawn three more times.
+async fn all_draw_more(rounds: &[AtomicU64]) {
+    let goals: Vec<u64> = rounds.iter().map(|rounds| rounds.load(Ordering::Relaxed) + 3).collect();
+    eventually("each client draws more IDs", || async {
+        rounds.iter().zip(&goals).all(|(rounds, goal)| rounds.load(Ordering::Relaxed) >= *goal)
+    })
+    .await;
 }
 
 /// Gives the first or the second cluster its part of the shared IDs.
