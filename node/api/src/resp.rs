@@ -7,6 +7,7 @@ mod answer;
 mod command;
 mod pipeline;
 mod request;
+mod seeds;
 mod session;
 mod transaction;
 

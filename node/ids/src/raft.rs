@@ -9,6 +9,7 @@ mod first_use;
 mod holder;
 mod ordered;
 mod pool;
+mod seeds;
 mod stock;
 #[cfg(test)]
 pub(super) mod tests;
@@ -19,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use first_use::Found;
 use holder::Holder;
 use ordered::OrderedIds;
 use parking_lot::RwLock;
@@ -264,15 +266,19 @@ impl NamespaceSource for RaftIds {
     }
 
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
-        Ok(self.pool(namespace).await?.supply().is_none_or(|supply| !supply.lacks_ids()))
+        Ok(self.pool(namespace).await?.warm_up())
     }
 
     async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError> {
         let is_started = self.others.read().contains_key(namespace);
-        if !is_started && let Some(report) = self.context.find(namespace).await? {
-            self.start_pool(report)?;
+        if !is_started && let Found::Namespace(report) = self.context.find(namespace).await? {
+            self.start_pool(*report)?;
         }
         Ok(())
+    }
+
+    async fn seed(&self, namespace: &NamespaceName, seed: u64, most_skipped: u64) -> Result<(), IdError> {
+        self.apply_seed(namespace, seed, most_skipped).await
     }
 
     async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError> {

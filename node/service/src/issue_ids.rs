@@ -152,6 +152,16 @@ impl IssueIds {
         Ok(self.issuer.prepare(namespace).await?)
     }
 
+    /// Like [`Self::prepare`], but an unused namespace of a pattern then continues above `seed`. It skips at most as many
+    /// IDs as `sender` could take with one increment.
+    pub async fn seed(&self, sender: &Identity, namespace: &NamespaceName, seed: u64) -> Result<(), IssueError> {
+        if namespace.is_snowflake() {
+            return self.prepare(sender, namespace).await;
+        }
+        check(sender, namespace, 1, 1)?;
+        Ok(self.issuer.seed(namespace, seed, MAX_COUNT_IN_RANGES).await?)
+    }
+
     fn count(&self, sender: &Identity, namespace: &NamespaceName, count: u64) {
         self.metrics.count_issued(namespace, || self.issuer.label(namespace), sender.name.as_str(), count);
     }

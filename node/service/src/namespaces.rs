@@ -10,7 +10,9 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 pub use kinds::{Kind, Rest};
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
-use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Setting, Shape};
+use stint_idgen::allocator::{
+    Command, Creation, NamespaceName, NamespaceSpec, PatternStatus, Refusal, Reply, Setting, Shape,
+};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
@@ -120,7 +122,8 @@ impl ManageNamespaces {
         })
     }
 
-    /// Changes a namespace, and returns it. Nodes keep the IDs that they have reserved.
+    /// Changes a namespace, and returns it. Nodes keep the IDs that they have reserved. A floor creates a missing
+    /// namespace of a pattern.
     pub async fn change(
         &self,
         by: &Permit<Administer>,
@@ -128,15 +131,19 @@ impl ManageNamespaces {
         change: NamespaceChange,
     ) -> Result<NamespaceReport, NamespaceError> {
         refuse_own(name)?;
-        let before = self.get(by, name).await?;
+        let before = match self.get(by, name).await {
+            Err(NamespaceError::Source(IdError::Refused(Refusal::UnknownNamespace(_)))) if change.floor.is_some() => {
+                self.begin(by, name, change).await?
+            }
+            found => found?,
+        };
         // Check everything first, because raising `max` or the floor (the next ID to grant) can't be undone.
         if let Some(shape) = &before.shape {
             change.check_for(shape, before.status.floor, self.clock.unix_ms())?;
         }
         let (spec, floor) = change.applied_to(before.status.spec)?;
-        if change.resume && before.paused && floor < Some(before.status.floor) {
-            let lowest = spec.id(before.status.floor).unwrap_or(spec.limit);
-            return Err(IdError::Refused(Refusal::FloorTooLow { lowest }).into());
+        if change.resume && before.paused {
+            check_resumption(&spec, floor, before.status.floor)?;
         }
         let mut commands = Vec::new();
         if spec.limit > before.status.spec.limit {
@@ -162,6 +169,27 @@ impl ManageNamespaces {
         after.status = NamespaceStatus { spec, floor: after.status.floor.max(floor.unwrap_or(0)), ..after.status };
         after.paused &= !change.resume;
         Ok(after)
+    }
+
+    /// Creates a namespace with the settings of its pattern, if `change` is valid for them.
+    async fn begin(
+        &self,
+        by: &Permit<Administer>,
+        name: &NamespaceName,
+        change: NamespaceChange,
+    ) -> Result<NamespaceReport, NamespaceError> {
+        let unknown = || IdError::Refused(Refusal::UnknownNamespace(name.clone()));
+        let pattern = self.allocator.pattern_of(name).await?.ok_or_else(unknown)?;
+        let (spec, floor) = change.applied_to(pattern.spec)?;
+        if change.resume && pattern.paused {
+            check_resumption(&spec, floor, pattern.floor)?;
+        }
+        let beginning = submit(&*self.allocator, Command::BeginNamespace { name: name.clone() });
+        let details = format!("`{name}`, with the settings of `{}*`", pattern.prefix);
+        self.audit.record_for_allocators(by, "namespace.create", details, beginning).await?;
+        let lags =
+            || CoordinationError::Unavailable { source: "an allocator doesn't know the new namespace yet".into() };
+        Ok(self.allocator.namespace(name).await?.ok_or_else(lags)?)
     }
 
     /// Like [`Self::update`], with an entry in the audit log for each setting. Both settings share one commit.
@@ -216,9 +244,9 @@ impl ManageNamespaces {
         Ok(found.ok_or_else(|| IdError::Refused(Refusal::UnknownNamespace(name.clone())))?)
     }
 
-    /// Whether this name is known to match a paused pattern. Such a namespace may have begun after the restored backup.
-    pub async fn has_paused_pattern(&self, name: &NamespaceName) -> bool {
-        matches!(self.allocator.pattern_of(name).await, Ok(Some(pattern)) if pattern.paused)
+    /// The pattern that this name is known to match.
+    pub async fn pattern_of(&self, name: &NamespaceName) -> Option<PatternStatus> {
+        self.allocator.pattern_of(name).await.ok()?
     }
 
     /// The first `limit` namespaces that `sender` may use, and whose names come after `after`.
@@ -259,6 +287,14 @@ impl ManageNamespaces {
         supplies.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
         Ok(supplies)
     }
+}
+
+/// Checks that a paused namespace doesn't continue below its `current` floor.
+fn check_resumption(spec: &NamespaceSpec, wanted: Option<u64>, current: u64) -> Result<(), IdError> {
+    if wanted < Some(current) {
+        return Err(IdError::Refused(Refusal::FloorTooLow { lowest: spec.id(current).unwrap_or(spec.limit) }));
+    }
+    Ok(())
 }
 
 /// Checks that clients may create and change a namespace with this name.

@@ -7,6 +7,7 @@ mod patterns;
 mod periodic;
 mod restores;
 mod scrambled;
+mod seeds;
 
 use std::fs;
 use std::process::Output;

@@ -1,7 +1,7 @@
 //! API errors about periodic namespaces (IDs that begin with a date), scrambled namespaces (IDs in no visible order),
 //! and namespace patterns such as `tickets.*`.
 
-use stint_idgen::allocator::{PeriodUnit, Periodic, Refusal, Shape};
+use stint_idgen::allocator::{NamespaceName, PeriodUnit, Periodic, Refusal, Shape};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::coordination::NamespaceReport;
 
@@ -34,6 +34,18 @@ impl Problem {
         let detail = format!("`{name}` already exists with {settings}, {quota}; use another name or these settings");
         Self::new(ProblemKind::NamespaceDiffers, detail)
     }
+}
+
+/// The error for a seed that needs an admin, with the admin's command.
+pub(super) fn seed_too_high(namespace: &NamespaceName, seed: u64, most_skipped: Option<u64>) -> Problem {
+    let command = format!("stint namespaces set {namespace} --floor {}", seed.saturating_add(1));
+    let reason = match most_skipped {
+        Some(most) => format!(
+            "seeds may skip only {most} IDs from the pattern's start; an admin can run `{command}`, or set a higher floor"
+        ),
+        None => format!("the namespace has no higher ID; an admin can run `{command} --max N`"),
+    };
+    Problem::new(ProblemKind::InvalidField, format!("{seed} is too high, because {reason}"))
 }
 
 /// Converts the allocators' refusal to an API error. `None` unless it is about a periodic (date-prefixed) or scrambled

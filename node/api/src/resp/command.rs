@@ -1,7 +1,7 @@
 //! Parses a command's name and arguments.
 //!
-//! No command reads a counter or pretends to set it. A client that computed IDs from a counter's value would repeat the
-//! IDs of other clients.
+//! No command reads a counter, or sets one that is in use. A client that computed IDs from a counter's value would
+//! repeat the IDs of other clients.
 
 use stint_service::issue_ids::MAX_COUNT_IN_RANGES;
 
@@ -35,8 +35,17 @@ pub(super) enum Command<'a> {
 pub(super) enum OnKeys<'a> {
     Increment(Increment<'a>),
     Exists(Words<'a>),
-    /// `SETNX` and `SET … NX`, with the answer by which Redis says that the key exists and stays as it is.
-    SetIfAbsent(&'a [u8], Answer),
+    SetIfAbsent(SetIfAbsent<'a>),
+}
+
+/// `SETNX` and `SET … NX`.
+pub(super) struct SetIfAbsent<'a> {
+    pub(super) key: &'a [u8],
+    /// The value, if it is a positive number.
+    pub(super) seed: Option<u64>,
+    /// The answer by which Redis says that the key exists. It is also sent if the seed takes effect, because many programs
+    /// would set an expiry after `OK`.
+    pub(super) answer: Answer,
 }
 
 /// Asks for consecutive IDs.
@@ -74,9 +83,13 @@ impl<'a> Command<'a> {
                 increment(key, count, Form::NumberIfExists)
             }
             ("EXISTS", [_, ..]) => Self::OnKeys(OnKeys::Exists(arguments)),
-            ("SETNX", &[key, _]) => Self::OnKeys(OnKeys::SetIfAbsent(key, Answer::Number(0))),
-            ("SET", [key, _, options @ ..]) if has(options, "NX") && !has(options, "GET") => {
-                set_if_absent(key, options)
+            ("SETNX", &[key, value]) => set_if_absent(key, value, Answer::Number(0)),
+            ("SET", [key, value, options @ ..]) if has(options, "NX") && !has(options, "GET") => {
+                if are_valid_with_nx(options) {
+                    set_if_absent(key, value, Answer::Null)
+                } else {
+                    Self::Answered(error("syntax error"))
+                }
             }
             ("MULTI", []) => Self::Multi,
             ("EXEC", []) => Self::Exec,
@@ -132,19 +145,19 @@ fn increment<'a>(key: &'a [u8], count: &[u8], form: Form) -> Command<'a> {
     }
 }
 
-/// Parses `SET … NX`. A TTL is validated and then ignored, as Redis does if the key exists.
-fn set_if_absent<'a>(key: &'a [u8], options: Words<'_>) -> Command<'a> {
+fn set_if_absent<'a>(key: &'a [u8], value: &[u8], answer: Answer) -> Command<'a> {
+    let seed = number(value).filter(|seed| *seed > 0);
+    Command::OnKeys(OnKeys::SetIfAbsent(SetIfAbsent { key, seed, answer }))
+}
+
+/// Checks the options of `SET … NX`. A TTL is validated and then ignored, as Redis does if the key exists.
+fn are_valid_with_nx(options: Words<'_>) -> bool {
     let others: Vec<&[u8]> = options.iter().copied().filter(|option| !is(option, "NX")).collect();
-    let is_valid = match others[..] {
+    match others[..] {
         [] => true,
         [option] => is(option, "KEEPTTL"),
         [unit, time] => ["EX", "PX", "EXAT", "PXAT"].iter().any(|known| is(unit, known)) && number(time) > Some(0),
         _ => false,
-    };
-    if is_valid {
-        Command::OnKeys(OnKeys::SetIfAbsent(key, Answer::Null))
-    } else {
-        Command::Answered(error("syntax error"))
     }
 }
 

@@ -106,7 +106,7 @@ impl Next {
                 namespace_of(increment.key, String::new())
                     .map_or(Self::Harmless, |name| Self::Increment(name, increment.count))
             }
-            Ok(Command::Answered(_) | Command::OnKeys(OnKeys::Exists(_) | OnKeys::SetIfAbsent(..))) => Self::Harmless,
+            Ok(Command::Answered(_) | Command::OnKeys(OnKeys::Exists(_) | OnKeys::SetIfAbsent(_))) => Self::Harmless,
             _ => Self::End,
         }
     }

@@ -17,14 +17,15 @@ use stint_telemetry::failing::{Purpose, Work};
 use stint_telemetry::metrics::RespMetrics;
 
 use super::answer::Answer;
-use super::command::{Command, Form, Increment, OnKeys, is};
+use super::command::{Command, Form, Increment, OnKeys, SetIfAbsent, is};
 use super::pipeline::{Drawn, draw_ahead};
 use super::request::Request;
+use super::seeds::{MAX_PENDING, PendingSeeds};
 use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
 use crate::problem::{Failures, Problem, ProblemKind};
 
 /// Name prefixes of the client libraries that parse integers as JavaScript numbers, and so round large IDs.
-const ROUNDING_LIBRARIES: [&str; 2] = ["node-redis", "ioredis"];
+const ROUNDING_LIBRARIES: [&str; 3] = ["node-redis", "ioredis", "GlideJS"];
 /// The highest integer that the JavaScript clients parse exactly. It is 48 below 2^53, because node-redis adds a
 /// digit's ASCII code before it subtracts 48 (`'0'`).
 const MAX_UNROUNDED: u64 = (1 << 53) - 48;
@@ -73,6 +74,7 @@ pub(super) struct Session<'a> {
     execution: Option<Execution<'a>>,
     /// Prefetched results for the next commands of the pipeline, in order. `None` for a command that wasn't batched.
     drawn: VecDeque<Option<Drawn>>,
+    seeds: PendingSeeds,
     /// How many of the next commands belong to a run that couldn't be answered together.
     singles: usize,
     /// Reused for the namespace of each increment, to save an allocation.
@@ -91,6 +93,7 @@ impl<'a> Session<'a> {
             transaction: None,
             execution: None,
             drawn: VecDeque::new(),
+            seeds: PendingSeeds::default(),
             singles: 0,
             name_buffer: String::new(),
         }
@@ -257,6 +260,13 @@ impl<'a> Session<'a> {
 
     async fn run_on_keys(&mut self, command: OnKeys<'_>, source: Source<'_>) -> Result<Answer, Problem> {
         let Some(key) = self.key else { return Ok(not_signed_in()) };
+        // A seed is remembered first, because the check of the API key can fail too.
+        if let OnKeys::SetIfAbsent(SetIfAbsent { key, seed: Some(seed), .. }) = command
+            && !self.seeds.add(namespace_of(key, String::new())?, seed)
+        {
+            self.is_open = false;
+            return Ok(Answer::error("ERR", format!("the seeds of {MAX_PENDING} keys have failed; connect again")));
+        }
         // The API key is checked for each command, because it may be revoked or expire while the connection is open.
         let Some(sender) = self.commands.callers.identify(key).await? else {
             self.key = None;
@@ -271,10 +281,15 @@ impl<'a> Session<'a> {
                 }
                 Ok(Answer::Number(found))
             }
-            // Fails if the namespace doesn't exist, whereas Redis would create the key with the client's value.
-            OnKeys::SetIfAbsent(key, unchanged) => {
-                self.commands.ids.prepare(&sender, &namespace_of(key, String::new())?).await?;
-                Ok(unchanged)
+            // Without a namespace or a pattern, this fails, whereas Redis would create the key.
+            OnKeys::SetIfAbsent(SetIfAbsent { key, seed, answer }) => {
+                let namespace = namespace_of(key, String::new())?;
+                if seed.is_some() {
+                    Box::pin(self.seeds.apply(&self.commands.ids, &sender, &namespace)).await?;
+                } else {
+                    self.commands.ids.prepare(&sender, &namespace).await?;
+                }
+                Ok(answer)
             }
         }
     }
@@ -289,6 +304,9 @@ impl<'a> Session<'a> {
             return Ok(Answer::Null);
         }
         let namespace = namespace_of(key, mem::take(&mut self.name_buffer))?;
+        if !self.seeds.is_empty() {
+            Box::pin(self.seeds.apply(&self.commands.ids, sender, &namespace)).await?;
+        }
         let last = match source {
             Source::Transaction(draws) => draws.take(&self.commands.ids, sender, &namespace, count).await?,
             Source::Drawn(drawn) => drawn.map_err(|problem| *problem)?,

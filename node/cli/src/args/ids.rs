@@ -24,6 +24,7 @@ Nodes and clients still issue the IDs that they have reserved. Examples:
   stint namespaces set orders --quota 1000000
   stint namespaces set orders --no-quota --floor 9000001
   stint namespaces set tickets --resume --floor 250001
+  stint namespaces set invoice.7 --floor 501    also creates it, if a pattern such as `invoice.*` matches
 The floor of a scrambled namespace is a counter, not an ID: `stint namespaces counters --only-floor` finds it.";
 
 pub(super) const IDS_EXAMPLES: &str = "\

@@ -9,7 +9,7 @@ use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
-use super::{Connection, Console, counters, floors};
+use super::{Connection, Console, counters, floors, patterns};
 use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs, SettingsArgs};
 
 const PATH: &str = "/api/v1/namespaces";
@@ -163,7 +163,13 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
     }
     let path = format!("{PATH}/{}", args.namespace.name);
     if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
-        floors::confirm(&client.json(&Call::get(path.clone())).await?, floor, args.max, console)?;
+        let current = match client.json(&Call::get(path.clone())).await {
+            Err(error) if error.status() == Some(404) => {
+                patterns::matching(&args.namespace.name, client).await?.ok_or(error)?
+            }
+            current => current?,
+        };
+        floors::confirm(&current, floor, args.max, console)?;
     }
     let namespace: Record = client.json(&Call::patch(path, &request)).await?;
     let is_paused = is_paused(&namespace);
@@ -174,7 +180,7 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
             if is_ordered && !is_paused && namespace.text("kind") == "counter" {
                 console.note("any ID below it may have been issued until now; new IDs begin there");
             }
-        } else if !args.resume && namespace.text("kind") != "periodic" {
+        } else if !args.resume && namespace.text("kind") != "periodic" && namespace.text("granted") != "0" {
             console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
         }
     }

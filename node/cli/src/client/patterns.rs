@@ -63,6 +63,12 @@ async fn list<T: DeserializeOwned>(client: &ApiClient) -> anyhow::Result<Vec<T>>
     Ok(client.json::<Patterns<T>>(&Call::get(PATH)).await?.patterns)
 }
 
+/// The pattern that matches this name.
+pub(super) async fn matching(name: &NamespaceName, client: &ApiClient) -> anyhow::Result<Option<Record>> {
+    let matches = |pattern: &Record| name.as_str().starts_with(text(pattern, "pattern").trim_end_matches('*'));
+    Ok(list(client).await?.into_iter().find(matches))
+}
+
 async fn set(
     args: &SetPatternArgs,
     highest: &[(NamespaceName, u64)],

@@ -1,6 +1,6 @@
 //! The IDs of one namespace on this node: where its counters come from, and how they become IDs.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use metrics::Counter;
 use stint_idgen::IdRange;
@@ -12,6 +12,7 @@ use stint_model::ports::id_source::{IdError, IdRun};
 
 use super::direct::{Counters, DirectIds, MAX_SHARED};
 use super::holder::Holder;
+use super::seeds::takes_seed;
 use super::stock::Stock;
 use super::{Context, start_supply};
 use crate::supply::Supply;
@@ -34,6 +35,8 @@ pub(super) struct NamespacePool {
     pub(super) is_reservable: bool,
     /// The namespace's name in metrics: its own, or `tickets.` if it matches the pattern `tickets.*`.
     pub(super) label: NamespaceName,
+    /// Whether the namespace could still take a seed when this pool started.
+    was_seedable: bool,
     source: Source,
     /// Takes IDs straight from the allocators, for requests that are too large for `source`.
     direct: Arc<DirectIds>,
@@ -44,13 +47,17 @@ pub(super) struct NamespacePool {
 /// Where a request gets its IDs: from reserved blocks, or from the allocators each time.
 #[derive(Debug)]
 enum Source {
-    Blocks(Arc<Supply>, Arc<Stock>),
+    Blocks(LazySupply, Arc<Stock>),
     Ordered,
 }
 
+/// Starts to reserve blocks when it is first used.
+type LazySupply = LazyLock<Arc<Supply>, Box<dyn FnOnce() -> Arc<Supply> + Send>>;
+
 impl NamespacePool {
-    /// Starts to reserve the namespace's counters, unless it is ordered.
+    /// Starts to reserve the namespace's counters, unless it is ordered. While it can take a seed, only a draw does that.
     pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
+        let was_seedable = takes_seed(&report);
         let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
         let (name, spec) = (status.name.clone(), NamespaceSpec { limit: u64::MAX, ..status.spec });
         let unusable = || IdError::Refused(Refusal::BadShape);
@@ -78,7 +85,13 @@ impl NamespacePool {
                 pattern.is_some(),
                 Arc::clone(context),
             );
-            Source::Blocks(start_supply(name.clone(), holder, context), stock)
+            let name = name.clone();
+            let context = Arc::clone(context);
+            let supply: LazySupply = LazyLock::new(Box::new(move || start_supply(name, holder, &context)));
+            if !was_seedable {
+                LazyLock::force(&supply);
+            }
+            Source::Blocks(supply, stock)
         };
         Ok(Self {
             spec,
@@ -86,22 +99,34 @@ impl NamespacePool {
             shape,
             is_reservable,
             label: pattern.unwrap_or(name),
+            was_seedable,
             source,
             direct,
             issued: OnceLock::new(),
         })
     }
 
-    /// The reserved IDs. An ordered namespace has none.
-    pub(super) const fn supply(&self) -> Option<&Arc<Supply>> {
+    /// The reserved IDs. `None` for an ordered namespace, and until this node has begun to reserve some.
+    pub(super) fn supply(&self) -> Option<&Arc<Supply>> {
         match &self.source {
-            Source::Blocks(supply, _) => Some(supply),
+            Source::Blocks(supply, _) => LazyLock::get(supply),
             Source::Ordered => None,
         }
     }
 
+    /// Starts to reserve IDs, even if the namespace could take a seed. Returns whether it has all that it can get for now.
+    pub(super) fn warm_up(&self) -> bool {
+        !matches!(&self.source, Source::Blocks(supply, _) if supply.lacks_ids())
+    }
+
+    /// False if this node knows that the namespace takes no seed, without asking the allocators.
+    pub(super) fn may_take_seed(&self) -> bool {
+        self.was_seedable && self.issued.get().is_none() && self.supply().is_none_or(|supply| supply.remaining() == 0)
+    }
+
+    /// `None` until the namespace is used, so that no pipeline draws its IDs ahead of a seed.
     pub(super) fn stride_if_ordered(&self) -> Option<u64> {
-        self.supply().is_none().then_some(self.spec.stride)
+        (matches!(self.source, Source::Ordered) && !self.may_take_seed()).then_some(self.spec.stride)
     }
 
     pub(super) fn count_issued(&self, count: u64) {
@@ -137,11 +162,12 @@ impl NamespacePool {
 
     /// Serves a request from reserved blocks. If the namespace's current status shows that the request is too large for
     /// them, it takes all `count` IDs from the allocators in one all-or-nothing command.
-    async fn draw_several(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
-        if !stock.is_plenty_for(count) && count > supply.remaining() {
+    async fn draw_several(&self, supply: &LazySupply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
+        let reserved = || self.supply().map_or(0, |supply| supply.remaining());
+        if !stock.is_plenty_for(count) && count > reserved() {
             stock.refresh(&*self.direct.context.allocator).await;
             // Also count a block that may be granted to this node, but hasn't arrived yet.
-            let own = supply.remaining() + stock.max_advance(self.direct.context.options.min_block);
+            let own = reserved() + stock.max_advance(self.direct.context.options.min_block);
             if !stock.blocks_can_serve(count, own) {
                 return Ok(vec![self.direct.take(count).await?]);
             }

@@ -92,7 +92,8 @@ fn no_such_name() -> Problem {
 }
 
 async fn not_found(api: &IdApi, name: &NamespaceName) -> Problem {
-    let detail = if api.namespaces.has_paused_pattern(name).await {
+    // A namespace of a paused pattern may have begun after the restored backup.
+    let detail = if api.namespaces.pattern_of(name).await.is_some_and(|pattern| pattern.paused) {
         format!("the restored backup lacks `{name}`, but it may have issued IDs since; its pattern is paused")
     } else {
         format!("there is no namespace `{name}` yet")

@@ -123,6 +123,8 @@ async fn javascript_libraries_that_tell_their_name_get_ids_as_strings_where_they
         ("a", "node-redis", "$16 9007199254740945"),
         ("b", "ioredis(bullmq)", "$16 9007199254740945"),
         ("c", "redis-py", ":9007199254740945"),
+        ("d", "GlideJS", "$16 9007199254740945"),
+        ("e", "GlideJava", ":9007199254740945"),
     ] {
         create(&stint.0, json!({ "name": name, "start": (1_u64 << 53) - 48 })).await;
         let (library, increment) = (format!("CLIENT SETINFO LIB-NAME {library}"), format!("INCR {name}"));

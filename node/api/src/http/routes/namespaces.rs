@@ -352,13 +352,14 @@ pub(crate) async fn get_namespace(
     name: Result<Path<String>, PathRejection>,
 ) -> Result<Json<NamespaceResponse>, Problem> {
     let (sender, name) = (authenticated.permit::<UseIds>()?, named(name)?);
-    Ok(Json(NamespaceResponse::new(api.namespaces.get(&sender, &name).await?, api.clock.unix_ms())))
+    respond(&api, &name, api.namespaces.get(&sender, &name).await).await
 }
 
 /// Change a namespace, or end its pause
 ///
 /// Nodes keep the IDs that they already have, even if these exceed the new quota or are below the new floor. To drop
-/// these IDs, restart the nodes.
+/// these IDs, restart the nodes. If a namespace of a pattern doesn't exist yet, a `floor` creates it with the pattern's
+/// settings.
 #[utoipa::path(
     patch,
     path = "/api/v1/namespaces/{name}",
@@ -384,7 +385,29 @@ pub(crate) async fn update_namespace(
     let admin = authenticated.permit::<Administer>()?;
     let UpdateNamespaceRequest { quota, floor, max, max_block, resume } = request;
     let change = NamespaceChange { quota, max_block, max, floor, resume };
-    Ok(Json(NamespaceResponse::new(api.namespaces.change(&admin, &named(name)?, change).await?, api.clock.unix_ms())))
+    let name = named(name)?;
+    respond(&api, &name, api.namespaces.change(&admin, &name, change).await).await
+}
+
+/// If the namespace is missing, the error doesn't advise to create one that a pattern would create with its settings.
+async fn respond(
+    api: &IdApi,
+    name: &NamespaceName,
+    found: Result<NamespaceReport, impl Into<Problem>>,
+) -> Result<Json<NamespaceResponse>, Problem> {
+    let problem: Problem = match found {
+        Ok(report) => return Ok(Json(NamespaceResponse::new(report, api.clock.unix_ms()))),
+        Err(error) => error.into(),
+    };
+    if problem.kind() == ProblemKind::NamespaceNotFound
+        && let Some(pattern) = api.namespaces.pattern_of(name).await.filter(|it| it.check_may_begin(name).is_ok())
+    {
+        let how = "at its first use, or when an admin sets its floor";
+        return Err(
+            problem.saying(format!("there is no namespace `{name}` yet; `{}*` creates it {how}", pattern.prefix))
+        );
+    }
+    Err(problem)
 }
 
 /// The namespace in a path. If the text can't be a name, there is no such namespace.

@@ -1,0 +1,61 @@
+//! Seeds: the values with which programs begin a Redis counter, as in `SET invoice:7 500 NX`.
+//!
+//! **Invariant: once a seed is confirmed, a pattern's namespace that had granted nothing issues only higher IDs.** So the
+//! floor is raised before the answer, and nothing but a draw of IDs makes a node reserve a block of such a namespace.
+//! Each step can be repeated, also by several nodes at once.
+
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Refusal};
+use stint_model::ports::coordination::NamespaceReport;
+use stint_model::ports::id_source::IdError;
+
+use super::RaftIds;
+use super::first_use::Found;
+
+/// Whether the namespace belongs to a pattern, and has granted nothing.
+pub(super) const fn takes_seed(report: &NamespaceReport) -> bool {
+    report.pattern.is_some() && report.shape.is_none() && report.status.totals.granted == 0
+}
+
+impl RaftIds {
+    pub(super) async fn apply_seed(&self, name: &NamespaceName, seed: u64, most_skipped: u64) -> Result<(), IdError> {
+        if self.others.read().get(name).is_some_and(|pool| !pool.may_take_seed()) {
+            return Ok(());
+        }
+        let found = self.context.find(name).await?;
+        let (spec, floor, is_paused) = match found {
+            Found::Namespace(ref report) if takes_seed(report) => {
+                (report.status.spec, report.status.floor, report.paused)
+            }
+            Found::Namespace(report) => return self.start_pool(*report).map(drop),
+            Found::Pattern(ref pattern) => (pattern.spec, pattern.floor, pattern.paused),
+        };
+        let too_high = |most_skipped| IdError::SeedTooHigh { namespace: name.clone(), seed, most_skipped };
+        let wanted = spec.counter_from(seed.saturating_add(1)).ok_or_else(|| too_high(None))?;
+        if wanted <= floor {
+            return Ok(());
+        }
+        // The operator ends a pause by the floors of the backup, which a key must not raise meanwhile.
+        if is_paused {
+            return Err(IdError::Refused(Refusal::Paused(name.clone())));
+        }
+        // Seeds bypass the quota and the allocators' rate limit, on which a restore relies. So the limit is for all seeds
+        // of a namespace together.
+        let unseeded = unseeded_floor(&spec, &self.context.pattern_of(name).await?).min(floor);
+        let most_skipped = most_skipped.min(spec.quota.unwrap_or(u64::MAX));
+        if wanted - unseeded > most_skipped {
+            return Err(too_high(Some(most_skipped)));
+        }
+        if matches!(found, Found::Pattern(_)) {
+            // An admin may have just created the namespace with other settings, for which `wanted` is another ID.
+            if self.context.begin(name).await? != spec {
+                return Box::pin(self.apply_seed(name, seed, most_skipped)).await;
+            }
+        }
+        self.context.commit(Command::RaiseFloor { namespace: name.clone(), floor: wanted }).await.map(drop)
+    }
+}
+
+/// The counter at which the pattern lets a namespace with these settings begin.
+fn unseeded_floor(spec: &NamespaceSpec, pattern: &PatternStatus) -> u64 {
+    pattern.spec.id(pattern.floor).and_then(|id| spec.counter_from(id)).unwrap_or(spec.start)
+}
