@@ -1,5 +1,7 @@
 //! The general part of the OpenAPI document. The handlers describe the routes.
 
+mod go_hints;
+
 use utoipa::openapi::OpenApi;
 use utoipa::openapi::security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityScheme};
 use utoipa::openapi::server::Server;
@@ -48,8 +50,10 @@ pub(super) fn to_json(routes: impl IntoIterator<Item = OpenApi>, base: &str) -> 
     let mut document = routes.into_iter().fold(Document::openapi(), OpenApi::merge_from);
     // Swagger UI would show an empty section for a tag without routes.
     let operations = document.paths.paths.values().flat_map(|it| [&it.get, &it.post, &it.put, &it.patch, &it.delete]);
-    let used: Vec<_> = operations.flatten().flat_map(|operation| &operation.tags).flatten().collect();
+    let operations: Vec<_> = operations.flatten().collect();
+    let used: Vec<_> = operations.iter().flat_map(|operation| &operation.tags).flatten().collect();
     document.tags.get_or_insert_default().retain(|tag| used.contains(&&tag.name));
+    go_hints::add(&mut document.components.get_or_insert_default().schemas, &operations);
     if !base.is_empty() {
         document.servers = Some(vec![Server::new(base)]);
     }
