@@ -1,5 +1,7 @@
 //! Pools of worker IDs: regions, epochs, and worker IDs that run out.
 
+mod libraries;
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};

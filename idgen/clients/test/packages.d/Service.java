@@ -1,5 +1,7 @@
 import java.sql.SQLException;
+import java.util.List;
 import java.util.Scanner;
+import java.util.function.ToLongFunction;
 import javax.persistence.Entity;
 import javax.persistence.GeneratedValue;
 import javax.persistence.GenerationType;
@@ -9,11 +11,20 @@ import javax.persistence.Table;
 import org.hibernate.JDBCException;
 import org.hibernate.Session;
 import org.hibernate.SessionFactory;
+import org.hibernate.StatelessSession;
 import org.hibernate.cfg.Configuration;
 import org.hibernate.tool.hbm2ddl.SchemaUpdate;
+import stint.Ids;
 
 /** A service with Hibernate 3.6, as services.py describes it. {@code PurchaseOrder} is that of the recipe. */
 public final class Service {
+  /** Hibernate 6 passes the field's annotation by itself. */
+  public static final class Generator extends StintIdGenerator {
+    public Generator() throws NoSuchFieldException {
+      super(PurchaseOrder.class.getDeclaredField("id").getAnnotation(StintId.class));
+    }
+  }
+
   private static void migrate(Configuration configuration) throws Exception {
     // hbm2ddl.auto=update runs the same, but only logs its errors.
     SchemaUpdate update = new SchemaUpdate(configuration);
@@ -41,6 +52,22 @@ public final class Service {
     }
   }
 
+  private static void insertWithId(SessionFactory factory, long id) throws SQLException {
+    PurchaseOrder order = new PurchaseOrder();
+    order.id = id;
+    StatelessSession session = factory.openStatelessSession();
+    try {
+      session.beginTransaction();
+      session.insert(order);
+      session.getTransaction().commit();
+    } catch (JDBCException error) {
+      session.getTransaction().rollback();
+      throw error.getSQLException();
+    } finally {
+      session.close();
+    }
+  }
+
   public static void main(String[] arguments) throws Exception {
     Class<?> model = Class.forName(arguments[0]);
     Configuration configuration = new Configuration()
@@ -49,6 +76,8 @@ public final class Service {
         .setProperty("hibernate.connection.username", "postgres")
         .setProperty("hibernate.dialect", "org.hibernate.dialect.PostgreSQLDialect")
         .setProperty("hibernate.id.new_generator_mappings", "true"); // as in Hibernate 5 and later
+    Ids.Client client = new Ids.Client(List.of(System.getenv("STINT_SERVERS")), System.getenv("STINT_KEY"));
+    configuration.getProperties().put("stint.ids", (ToLongFunction<String>) client::next);
     SessionFactory factory = configuration.buildSessionFactory();
     for (Scanner input = new Scanner(System.in); input.hasNextLine(); ) {
       String[] words = input.nextLine().split(" ");
@@ -56,6 +85,7 @@ public final class Service {
         switch (words[0]) {
           case "migrate" -> migrate(configuration);
           case "insert" -> insert(factory, model, words[1], Integer.parseInt(words[2]));
+          case "insert-with-id" -> insertWithId(factory, Long.parseLong(words[2]));
           default -> throw new IllegalArgumentException(words[0]);
         }
         System.out.println("ok");

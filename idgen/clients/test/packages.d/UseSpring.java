@@ -1,15 +1,29 @@
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.ToLongFunction;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
-import org.springframework.context.annotation.PropertySource;
 import stint.Ids;
 
-/** Prints an ID from the manual's bean, and then the error of a call after the shutdown. */
-@PropertySource("application.properties") // Spring Boot reads this file by itself.
+/** Prints an ID from each of the manual's beans, and then the error of a call after the shutdown. */
 public class UseSpring {
+  @SuppressWarnings("unchecked")
   public static void main(String[] arguments) {
     Ids.Client ids;
-    try (var context = new AnnotationConfigApplicationContext(UseSpring.class, StintConfiguration.class)) {
+    try (var context = new AnnotationConfigApplicationContext()) {
+      // Spring Boot makes this bean from the properties.
+      var time = Duration.ofSeconds(10);
+      var servers = List.of(System.getenv("STINT_SERVERS"));
+      var settings = new StintConfiguration.Settings(servers, System.getenv("STINT_KEY"), time, time, time, null, false);
+      context.getBeanFactory().registerSingleton("settings", settings);
+      context.register(StintConfiguration.class);
+      context.refresh();
       ids = context.getBean(Ids.Client.class);
       System.out.println(ids.next("orders"));
+      var properties = new HashMap<String, Object>();
+      context.getBean(HibernatePropertiesCustomizer.class).customize(properties);
+      System.out.println(((ToLongFunction<String>) properties.get("stint.ids")).applyAsLong("orders"));
     }
     try {
       ids.next("orders");
@@ -17,4 +31,9 @@ public class UseSpring {
       System.out.println(closed.getMessage());
     }
   }
+}
+
+/** Spring Boot has this interface. */
+interface HibernatePropertiesCustomizer {
+  void customize(Map<String, Object> properties);
 }

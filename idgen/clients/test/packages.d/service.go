@@ -1,4 +1,4 @@
-// A service with GORM, as services.py describes it. `Order` is that of the recipe.
+// A service with GORM, as services.py describes it. `Order` is that of the recipe, and `ExistingOrder` its variant.
 package main
 
 import (
@@ -18,7 +18,8 @@ type OldOrder struct {
 	Item string
 }
 
-func (OldOrder) TableName() string { return "orders" }
+func (OldOrder) TableName() string      { return "orders" }
+func (ExistingOrder) TableName() string { return "orders" }
 
 func execute[Model any](db *gorm.DB, command, item string, count int, create func(item string) Model) error {
 	order := create(item)
@@ -38,6 +39,12 @@ func execute[Model any](db *gorm.DB, command, item string, count int, create fun
 		return db.Model(&order).Create(map[string]any{"Item": item}).Error
 	case "insert-without-hooks":
 		return db.Session(&gorm.Session{SkipHooks: true}).Create(&order).Error
+	case "insert-selected":
+		return db.Select("Item").Create(&order).Error
+	case "insert-omitting":
+		return db.Omit("ID").Create(&order).Error
+	case "insert-with-id":
+		return db.Create(&Order{ID: int64(count), Item: item}).Error
 	}
 	panic(command)
 }
@@ -66,9 +73,12 @@ func serve[Model any](create func(item string) Model) {
 }
 
 func main() {
-	if os.Args[1] == "Order" {
+	switch os.Args[1] {
+	case "Order":
 		serve(func(item string) Order { return Order{Item: item} })
-	} else {
+	case "ExistingOrder":
+		serve(func(item string) ExistingOrder { return ExistingOrder{Item: item} })
+	default:
 		serve(func(item string) OldOrder { return OldOrder{Item: item} })
 	}
 }

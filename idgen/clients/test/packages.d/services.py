@@ -1,7 +1,8 @@
 """Builds and runs services with the recipes for GORM and Hibernate, which keep their connections like real ones.
 
 A service gets the name of a model and the port of Postgres. It reads lines of `COMMAND ITEM COUNT`, where the command
-is `migrate` or `insert`. It answers each with `ok`, or with the SQLSTATE and the message of Postgres.
+is `migrate` or `insert`, or `insert-with-id` with the ID as its count. It answers each with `ok`, or with the SQLSTATE
+and the message of Postgres.
 """
 from __future__ import annotations
 
@@ -16,15 +17,16 @@ from project import HERE, VERSION, Project, block
 GO_HEADER = 'package main\nimport ("context"; "os"; "strings"; "time"; "gorm.io/gorm"; "stint")\n'
 JARS = """antlr commons-collections3 dom4j geronimo-jpa_2.0_spec geronimo-jta-1.2-spec hibernate-commons-annotations
     hibernate-core javassist postgresql slf4j-api slf4j-nop"""
-# Debian has only Hibernate 3.6. It has other names for two things, and another way to attach a generator to a field.
+# Debian has only Hibernate 3.6. It has other names for two things, and another way to attach a generator to a field,
+# which passes no annotation to it.
 FOR_HIBERNATE_3 = {
     "jakarta.persistence": "javax.persistence",
     "spi.SharedSessionContractImplementor": "SessionImplementor",
     "SharedSessionContractImplementor": "SessionImplementor",
     "import org.hibernate.annotations.IdGeneratorType;": "",
-    "@IdGeneratorType(OrderIdGenerator.class)": "",
-    "@Id @OrderId": """@Id @javax.persistence.GeneratedValue(generator = "stint")
-        @org.hibernate.annotations.GenericGenerator(name = "stint", strategy = "OrderIdGenerator")""",
+    "@IdGeneratorType(StintIdGenerator.class)": "",
+    "@Id @StintId": """@Id @javax.persistence.GeneratedValue(generator = "stint")
+        @org.hibernate.annotations.GenericGenerator(name = "stint", strategy = "Service$Generator") @StintId""",
 }
 
 
@@ -33,7 +35,9 @@ def gorm() -> list[str]:
     """Returns the command for service.go."""
     project = Project("go")
     project.copy("service.go", to="src/service/")
-    project.write("src/service/recipe.go", GO_HEADER + block("ids/orms.md", "BeforeCreate"))
+    recipe = block("ids/orms.md", "BeforeCreate")
+    existing = re.sub(r'gorm:"primaryKey.*"', 'gorm:"primaryKey"', recipe[recipe.index("type Order") :])
+    project.write("src/service/recipe.go", GO_HEADER + recipe + existing.replace("Order", "ExistingOrder"))
     project.run(f"tar -xzf stint-ids-go-*.tar.gz && mv stint-ids-go src/stint && '{HERE}/build-with-gorm' service")
     return [f"{project.path}/service"]
 
@@ -41,7 +45,7 @@ def gorm() -> list[str]:
 @functools.cache
 def hibernate() -> list[str]:
     """Returns the command for Service.java."""
-    recipe = block("ids/orms.md", "@Entity")
+    recipe = block("ids/orms.md", "@IdGeneratorType")
     for new, old in FOR_HIBERNATE_3.items():
         assert new in recipe, f"the recipe for Hibernate no longer has {new}"
         recipe = recipe.replace(new, old)

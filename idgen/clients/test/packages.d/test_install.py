@@ -188,14 +188,17 @@ class Java(Package):
     def test_the_bean_for_spring_gets_ids_and_is_closed_with_its_context(self) -> None:
         project = Project("java")
         project.copy("UseSpring.java")
-        project.write("StintConfiguration.java", block("ids/clients.md", "@Bean"))
-        properties = block("ids/clients.md", "stint.servers=")
-        project.write("application.properties", re.sub(r"http://node-\d:8080", NODE, properties))
+        # Debian has no Spring Boot, and its Spring can't extend a @Configuration on Java 17.
+        of_boot = r'import .*\.boot\..*|@\w*ConfigurationProperties\(.*\)|@DefaultValue\("\w+"\)'
+        recipe = re.sub(of_boot, "", block("ids/clients.md", "@Bean"))
+        recipe = recipe.replace("@Configuration", "@org.springframework.stereotype.Component")
+        project.write("StintConfiguration.java", recipe)
         jars = ["commons-logging", *(f"spring3-{part}" for part in ("aop", "beans", "context", "core", "expression"))]
         classes = ":".join([".", f"stint-ids-{VERSION}.jar", *(f"/usr/share/java/{name}.jar" for name in jars)])
         java = 'java -XX:TieredStopAtLevel=1 -cp "$1" UseSpring'
-        number, after_close = project.run(f'javac -proc:none -cp "$1" *.java\n{java}', classes).splitlines()
-        self.check_id(number)
+        first, second, after_close = project.run(f'javac -proc:none -cp "$1" *.java\n{java}', classes).splitlines()
+        self.check_id(first)
+        self.assertEqual(int(second), int(first) + 1)
         self.assertEqual(after_close, "the client is closed")
 
 

@@ -51,6 +51,22 @@ class Order(models.Model):
     item = models.CharField(max_length=100)
 """
 MIGRATE = block("ids/orms.md", "makemigrations")
+NEW_TABLE = block("ids/orms.md", "# shop/models.py")
+EXISTING_TABLE = NEW_TABLE.replace("models.BigIntegerField", "models.BigAutoField")
+# Each `store` gets an ID that was taken first. Then a row is inserted past the ORM, without an ID.
+RETRY = """
+import sqlite3
+from shop.ids import next_order_id
+
+number = next_order_id()
+store(number)
+for again in (lambda: store(number), lambda: sqlite3.connect("shop.db").execute(INSERT)):
+    try:
+        again()
+    except (IntegrityError, sqlite3.IntegrityError):
+        continue
+    raise AssertionError("another row was stored")
+"""
 NO_CHANGES = "python manage.py makemigrations --check\n"
 
 
@@ -60,6 +76,8 @@ class Recipe(unittest.TestCase):
         [packages] = project_with_wheel().path.glob("venv/lib/*/site-packages")
         self.project.variables["PYTHONPATH"] = str(packages)
         self.project.prelude = f"""python() {{ '{sys.executable}' "$@"; }}"""
+        self.project.write("shop/__init__.py", "")
+        self.project.write("shop/ids.py", block("ids/orms.md", "# shop/ids.py"))
 
     def python(self, code: str) -> None:
         self.project.run('python -c "$1"', code)
@@ -73,7 +91,6 @@ class Django(Recipe):
     def setUp(self) -> None:
         super().setUp()
         self.project.write("manage.py", MANAGE)
-        self.project.write("shop/__init__.py", "")
 
     def last_migration(self) -> str:
         text = max(self.project.path.glob("shop/migrations/0*.py")).read_text()
@@ -81,9 +98,8 @@ class Django(Recipe):
             self.assertNotIn(self.project.variables[variable], text)
         return text
 
-    def use_recipe(self) -> None:
-        for file in ("shop/ids.py", "shop/models.py"):
-            self.project.write(file, block("ids/orms.md", f"# {file}"))
+    def use_recipe(self, model: str = NEW_TABLE) -> None:
+        self.project.write("shop/models.py", model)
         self.project.run("unset STINT_KEY STINT_SERVERS\n" + MIGRATE + NO_CHANGES)
         self.assertIn("default=shop.ids.next_order_id", self.last_migration())
 
@@ -92,11 +108,23 @@ class Django(Recipe):
         self.python("import manage\n" + block("ids/orms.md", "bulk_create") + FORK)
         self.assertEqual(self.rows_with_ids_of_stint("shop_order"), 1 + 500 + 1 + 3 * 50)
 
+    def test_a_new_table_refuses_a_retry_and_a_row_without_an_id(self) -> None:
+        self.use_recipe()
+        self.python("""
+import manage
+from django.db import IntegrityError
+from shop.models import Order
+
+INSERT = "INSERT INTO shop_order (item) VALUES ('raw')"
+store = lambda number: Order(id=number, item="tea").save()
+""" + RETRY)
+        self.assertEqual(self.rows_with_ids_of_stint("shop_order"), 1)
+
     def test_the_field_can_replace_the_automatic_id_of_a_table_with_rows(self) -> None:
         self.project.write("shop/models.py", MODEL)
         self.project.run(MIGRATE)
         self.python("import manage, shop.models; shop.models.Order.objects.create()")
-        self.use_recipe()
+        self.use_recipe(EXISTING_TABLE)
         self.python("import manage, shop.models as m; m.Order.objects.create(); m.Order.objects.get(id=1)")
         self.assertEqual(self.rows_with_ids_of_stint("shop_order"), 1)
 
@@ -117,4 +145,17 @@ class SQLAlchemy(Recipe):
         self.python(block("ids/orms.md", "import Session"))
         self.assertEqual(self.rows_with_ids_of_stint("orders"), 501)
         self.python(block("ids/orms.md", "import AsyncSession"))
+        self.assertEqual(self.rows_with_ids_of_stint("orders"), 502)
+
+    def test_the_model_needs_no_stint_and_its_table_refuses_a_retry_and_a_row_without_an_id(self) -> None:
+        self.project.write("models.py", block("ids/orms.md", "# models.py"))
+        self.project.run("unset STINT_KEY STINT_SERVERS; python -c 'import models'")
+        self.python(block("ids/orms.md", "import Session") + """
+from sqlalchemy.exc import IntegrityError
+
+INSERT = "INSERT INTO orders (item) VALUES ('raw')"
+def store(number):
+    with Session(engine) as session, session.begin():
+        session.add(Order(id=number, item="tea"))
+""" + RETRY)
         self.assertEqual(self.rows_with_ids_of_stint("orders"), 502)

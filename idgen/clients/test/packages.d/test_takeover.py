@@ -24,6 +24,7 @@ SPEC.loader.exec_module(bench_servers)
 
 SERVER = contextlib.ExitStack()
 PORT = 0
+WITHOUT_HOOK = ("insert-map", "insert-without-hooks", "insert-selected", "insert-omitting")
 OLD_MODEL = """
 from django.db import models
 
@@ -101,20 +102,56 @@ class Takeover(test_orms.Recipe):
             prepare()
             new_code()
         self.assertLess(max(old), FIRST_ID)
-        self.sql(statement("seqmax"))
+        self.sql(statement("setval(seqrelid, seqmax)"))
         with self.assertRaises(psycopg.errors.SequenceGeneratorLimitExceeded):
             for _ in range(self.cached_ids + 1):
                 self.insert_as_old_code()
         new_code()
 
         start = floor() + 1_000_000_000
-        self.sql(statement("setval('orders_id_seq', 2005001001)").replace("2005001001", str(start)))
+        go_back = statement("setval(seqrelid, 2005001001)").replace("2005001001", str(start))
+        self.sql(go_back)
         with self.old_code_writes() as old:
             new_code()
+            self.sql(go_back)
             revert()
         self.assertGreaterEqual(min(old), start)
         of_stint = f"SELECT count(*) FROM {self.table} WHERE item <> 'old' AND id BETWEEN {FIRST_ID} AND {start}"
         self.assertEqual(self.database.execute(of_stint).fetchall(), [(3 * self.new_rows,)])
+
+
+class GoBackTwice(Takeover):
+    """Each command raises the old counter to 2005001001, and a second run leaves it where it has got to since."""
+
+    def check(self, go_back: Callable[[], object], draw: Callable[[], int]) -> None:
+        ids = []
+        for _ in range(2):
+            go_back()
+            ids += [draw(), draw()]
+        self.assertEqual(ids, list(range(2005001002, 2005001006)))
+
+    def test_a_sequence_that_was_never_set_to_its_maximum(self) -> None:
+        self.sql("CREATE TABLE orders (id bigserial PRIMARY KEY, item text)")
+        self.check(lambda: self.sql(statement("setval(seqrelid, 2005001001)")), self.insert_as_old_code)
+
+    def check_table(self, table: str, key: str, counter: str, name: str) -> None:
+        self.sql(f"CREATE TABLE {table} ({key} text, {counter} bigint); INSERT INTO {table} VALUES ('{name}', 5)")
+        draw = f"UPDATE {table} SET {counter} = {counter} + 1 RETURNING {counter}"
+        self.check(lambda: self.sql(statement(f"UPDATE {table}")), lambda: self.database.execute(draw).fetchone()[0])
+
+    def test_the_tables_of_leaf_and_cosid(self) -> None:
+        self.check_table("leaf_alloc", "biz_tag", "max_id", "orders")
+        self.check_table("cosid", "name", "last_max_id", "shop.orders")
+
+    def test_redis_with_and_without_the_old_key(self) -> None:
+        port = self.enterContext(bench_servers.Redis(self.enterContext(bench_servers.work_directory()))).port
+
+        def redis(command: str) -> str:
+            return self.project.run(f'redis-cli -p {port} <<<"$1"', command)
+
+        for before in ("SET orders:id 5", "DEL orders:id"):
+            redis(before)
+            self.check(lambda: redis(statement("EVAL")), lambda: int(redis("INCR orders:id")))
 
 
 class Django(Takeover):
@@ -128,11 +165,9 @@ class Django(Takeover):
         postgres = f'"django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres", "PORT": {PORT}, '
         manage = re.sub(r'"django.db.backends.sqlite3".*', postgres + '"HOST": "127.0.0.1"}},', test_orms.MANAGE)
         self.project.write("manage.py", manage)
-        self.project.write("shop/__init__.py", "")
-        self.project.write("shop/ids.py", block("ids/orms.md", "# shop/ids.py"))
         self.migrate(OLD_MODEL.format(field=field))
         self.move_and_go_back(
-            lambda: self.migrate(block("ids/orms.md", "# shop/models.py")),
+            lambda: self.migrate(test_orms.EXISTING_TABLE),
             lambda: self.python("import manage\n" + block("ids/orms.md", "bulk_create")),
             lambda: self.migrate(OLD_MODEL.format(field="BigAutoField")),
         )
@@ -210,6 +245,14 @@ class Hibernate(ServiceTakeover):
         self.start(services.hibernate(), "OrderWithIdentity", "PurchaseOrder")
         self.take_over_32_bits()
 
+    def test_a_retry_with_the_same_id_stores_no_second_row(self) -> None:
+        self.start(services.hibernate(), "OrderWithIdentity", "PurchaseOrder")
+        self.new.run("migrate")
+        self.new.run("insert-with-id", "tea", 4711)
+        with self.assertRaises(psycopg.errors.UniqueViolation):
+            self.new.run("insert-with-id", "tea", 4711)
+        self.assertEqual(self.database.execute("SELECT id FROM purchaseorder").fetchall(), [(4711,)])
+
     def test_a_sequence_that_gives_50_ids_at_a_time(self) -> None:
         self.sequence, self.cached_ids = "purchaseorder_seq", 50
         self.start(services.hibernate(), "OrderWithSequence", "PurchaseOrder")
@@ -228,7 +271,7 @@ class WithGorm(ServiceTakeover):
 
     def setUp(self) -> None:
         super().setUp()
-        self.start(services.gorm(), "OldOrder", "Order")
+        self.start(services.gorm(), "OldOrder", "ExistingOrder")
 
     def test_a_table_that_gorm_has_created(self) -> None:
         self.take_over()
@@ -241,7 +284,21 @@ class WithGorm(ServiceTakeover):
         self.new.run("migrate")
         self.assertEqual(self.database.execute("SELECT id FROM orders").description[0].type_display, "int4")
 
-    def test_inserts_without_the_hook_get_ids_of_the_sequence(self) -> None:
-        for command in ("migrate", "insert-map", "insert-without-hooks"):
+    def test_inserts_without_the_hook_get_ids_of_an_existing_sequence(self) -> None:
+        for command in ("migrate", *WITHOUT_HOOK):
             self.new.run(command)
-        self.assertEqual(self.database.execute("SELECT id FROM orders ORDER BY id").fetchall(), [(1,), (2,)])
+        self.assertEqual(self.database.execute("SELECT id FROM orders ORDER BY id").fetchall(), [(1,), (2,), (3,), (4,)])
+
+    def test_a_new_table_refuses_inserts_without_the_hook_and_a_retry(self) -> None:
+        service = self.enterContext(services.Service(services.gorm(), "Order", PORT))
+        for _ in range(2):
+            service.run("migrate")
+            service.run("insert", "tea", 3)
+        for command in WITHOUT_HOOK:
+            with self.assertRaises(psycopg.errors.NotNullViolation, msg=command):
+                service.run(command)
+        service.run("insert-with-id", "cup", 4711)
+        with self.assertRaises(psycopg.errors.UniqueViolation):
+            service.run("insert-with-id", "cup", 4711)
+        rows = self.database.execute(f"SELECT item, count(*) FROM orders WHERE id >= {FIRST_ID} GROUP BY item")
+        self.assertEqual(rows.fetchall(), [("tea", 6)])
