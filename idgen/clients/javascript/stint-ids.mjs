@@ -8,7 +8,7 @@
  * Install the package `stint-ids`, or copy this file into your project. It needs Node.js 18 or later, and no packages.
  */
 
-import { X509Certificate } from 'node:crypto';
+import { X509Certificate, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Agent, request } from 'node:https';
 import { createSecureContext } from 'node:tls';
@@ -468,7 +468,9 @@ export class Ids {
     const post = () =>
       send(server.url, {
         method: 'POST',
-        headers: isReused ? this.#headers : { ...this.#headers, ...closingHeaders },
+        // Next.js answers a request from its cache if it looks like an earlier one, even a POST with `no-store`.
+        headers: { ...this.#headers, ...(isReused ? {} : closingHeaders), 'X-Request-Id': randomUUID() },
+        next: { internal: true }, // Otherwise Next.js keeps a file for each request.
         body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
         redirect: 'manual',
         signal: AbortSignal.timeout(this.#options.timeout),

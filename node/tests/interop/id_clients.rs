@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::OnceCell;
 
-use crate::support::{DEADLINE, TestNode, free_address, in_parallel};
+use crate::support::{DEADLINE, TestNode, create_orders, free_address, in_parallel};
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
 pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
@@ -95,6 +95,19 @@ async fn every_client_says_why_stint_refuses() {
         }
     })
     .await;
+}
+
+#[tokio::test]
+async fn the_javascript_client_repeats_no_id_behind_the_cache_of_next_js() {
+    let node = TestNode::start().await;
+    create_orders(&node.client()).await;
+    let (script, server) = (format!("{TESTS}/cached-fetch.mjs"), format!("http://{}", node.node.address));
+    let output = Command::new("node").args([&script, &server, node.key.as_str(), "orders"]).output().await.unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let mut ids = numbers(String::from_utf8(output.stdout).unwrap().trim());
+    ids.sort_unstable();
+    ids.dedup();
+    assert_eq!(ids.len(), 506);
 }
 
 pub(crate) fn numbers(answer: &str) -> Vec<u64> {
