@@ -1,5 +1,7 @@
 //! Records administrative changes. The entry is written before the change, so a crash can't hide one.
 
+mod outcome;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +14,9 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
 use stint_telemetry::log::{self, AUDIT_TARGET};
+
+pub use self::outcome::ChangeError;
+use self::outcome::has_succeeded;
 
 /// The timeout for best-effort writes to the audit log.
 const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,11 +34,11 @@ pub struct AuditLog {
 }
 
 impl AuditLog {
-    /// Records a change, makes it, and records whether it succeeded. `details` must contain no secret.
+    /// Records a change, makes it, and records whether it succeeded, if that is known. `details` must contain no secret.
     ///
     /// # Errors
     /// The error of `change`, or a [`StoreError`] if the entry can't be written. The change isn't made then.
-    pub async fn record<T, E: From<StoreError>>(
+    pub async fn record<T, E: ChangeError + From<StoreError>>(
         &self,
         by: &Identity,
         action: &str,
@@ -44,7 +49,7 @@ impl AuditLog {
         write_line(by, action, &details, self.store.is_none()).await;
         let entry = entry?;
         let outcome = change.await;
-        self.end(entry, outcome.is_ok()).await;
+        self.end(entry, has_succeeded(&outcome)).await;
         outcome
     }
 
@@ -53,7 +58,7 @@ impl AuditLog {
     ///
     /// # Errors
     /// The error of `change`.
-    pub async fn record_for_allocators<T, E>(
+    pub async fn record_for_allocators<T, E: ChangeError>(
         &self,
         by: &Permit<Administer>,
         action: &str,
@@ -63,7 +68,7 @@ impl AuditLog {
         let entry = self.optional(self.begin(by, action, details.clone())).await.flatten();
         write_line(by, action, &details, entry.is_none()).await;
         let outcome = change.await;
-        self.end(entry, outcome.is_ok()).await;
+        self.end(entry, has_succeeded(&outcome)).await;
         outcome
     }
 
@@ -81,8 +86,8 @@ impl AuditLog {
         store.append_event(&event).await.map(Some)
     }
 
-    async fn end(&self, entry: Option<i64>, succeeded: bool) {
-        if let (Some(store), Some(id)) = (&self.store, entry) {
+    async fn end(&self, entry: Option<i64>, succeeded: Option<bool>) {
+        if let (Some(store), Some(id), Some(succeeded)) = (&self.store, entry, succeeded) {
             self.optional(store.append_outcome(id, succeeded)).await;
         }
     }
