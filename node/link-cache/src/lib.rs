@@ -3,13 +3,16 @@
 //!
 //! For each changed link, it records the new version as a *floor*. A reader that returns from the store with an older
 //! version can neither cache nor use it. The floor is deleted once no such read can still be in progress.
+//!
+//! A failover can undo changes, so versions are comparable only within a timeline. Whoever stores something names the
+//! [timeline](MemoryLinkCache::timeline) from before their read or write, and nothing of an earlier one gets in.
 
 mod hits;
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -52,6 +55,10 @@ pub struct MemoryLinkCache {
     aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
     floors: Mutex<Floors>,
+    /// Changes only while `floors` is locked.
+    timeline: AtomicU32,
+    /// Whether the cache has something from a server of another timeline.
+    is_tainted: AtomicBool,
     ttl: Option<Duration>,
     /// Up to this second of the monotonic clock, all changes of links have been applied to the cache.
     confirmed_at: AtomicU64,
@@ -97,6 +104,8 @@ impl MemoryLinkCache {
             aliases: Cache::new(entries),
             targets: Cache::new(entries),
             floors: Mutex::default(),
+            timeline: AtomicU32::new(0),
+            is_tainted: AtomicBool::new(false),
             ttl,
             confirmed_at: AtomicU64::new(0),
             confirmable_from: AtomicU64::new(0),
@@ -142,21 +151,51 @@ impl MemoryLinkCache {
     /// Records that all changes up to the monotonic time `at` have been applied. The links still in the cache were
     /// current then, which extends their lifetime.
     pub fn confirm(&self, at: Duration) {
+        if self.is_tainted.swap(false, Ordering::AcqRel) {
+            self.clear();
+        }
+        self.floors.lock().expire(self.clock.monotonic());
         self.confirmed_at.fetch_max(at.as_secs(), Ordering::Release);
     }
 
-    /// Stores a link that was read, unless a newer version was recorded in the meantime.
-    pub fn remember(&self, link: &Arc<Link>) {
+    /// Records that something from a server of another timeline was stored. The change record would never evict it, so
+    /// the next [`Self::confirm`] empties the cache.
+    pub fn taint(&self) {
+        self.is_tainted.store(true, Ordering::Release);
+    }
+
+    /// The database's timeline that the cache holds. 0 until it is known, and for a single node.
+    pub fn timeline(&self) -> u32 {
+        self.timeline.load(Ordering::Acquire)
+    }
+
+    /// If the timeline is another one, empties the cache and drops all floors. Read the change record again afterwards.
+    pub fn set_timeline(&self, timeline: u32) {
+        let mut floors = self.floors.lock();
+        if self.timeline.swap(timeline, Ordering::AcqRel) != timeline {
+            *floors = Floors::default();
+            self.remove_all();
+        }
+    }
+
+    /// Stores a link that was read, unless a newer version or timeline was recorded in the meantime.
+    pub fn remember(&self, link: &Arc<Link>, timeline: u32) {
         // Holds the lock during the insert, so that no change can be recorded in between.
         let floors = self.floors.lock();
-        if link.version >= floors.get(link.key) {
+        if timeline == self.timeline() && link.version >= floors.get(link.key) {
             self.put(link);
         }
     }
 
-    /// Records a committed change. `link` is the newest version.
-    pub fn note_change(&self, link: &Arc<Link>) {
+    /// Records a committed change. `link` is the newest version. If the timeline has changed since the write began, the
+    /// change may be lost, so the link is only removed.
+    pub fn note_change(&self, link: &Arc<Link>, timeline: u32) {
         let mut floors = self.floors.lock();
+        if timeline != self.timeline() {
+            self.links.remove(&link.key);
+            self.popular.remove(&link.key);
+            return;
+        }
         floors.raise(link.key, link.version, self.clock.monotonic());
         if link.version >= floors.get(link.key) {
             self.put(link);
@@ -171,12 +210,15 @@ impl MemoryLinkCache {
         self.popular.remove(&key);
     }
 
-    /// Empties the cache, because a failover may have undone cached changes. Each link's floor (its lowest acceptable
-    /// version) stays.
+    /// Empties the cache, because its links may be outdated. Each link's floor (its lowest acceptable version) stays.
     pub fn clear(&self) {
         let _floors = self.floors.lock();
-        // A read in progress can still cache a link from a replaced primary, and no change would evict it. So links
-        // that are cached soon after this must expire.
+        self.remove_all();
+    }
+
+    fn remove_all(&self) {
+        // A read in progress can still cache an outdated link, and no change would evict it. So links that are cached
+        // soon after this must expire.
         self.confirmable_from.store((self.clock.monotonic() + FLOOR_KEPT).as_secs(), Ordering::Release);
         self.links.clear();
         self.popular.clear();
@@ -189,14 +231,17 @@ impl MemoryLinkCache {
         self.floors.lock().get(key)
     }
 
-    /// The cached link key for an alias. This mapping never changes.
+    /// The cached link key for an alias. Within a timeline, this mapping never changes.
     pub fn alias(&self, alias: &(impl AsRef<[u8]> + ?Sized)) -> Option<Key> {
         self.aliases.get(alias.as_ref())
     }
 
-    /// Caches the link key for an alias.
-    pub fn remember_alias(&self, alias: &Alias, key: Key) {
-        self.aliases.insert(alias.as_str().as_bytes().into(), key);
+    /// Caches the link key for an alias, unless the timeline has changed since it was read.
+    pub fn remember_alias(&self, alias: &Alias, key: Key, timeline: u32) {
+        let _floors = self.floors.lock();
+        if timeline == self.timeline() {
+            self.aliases.insert(alias.as_str().as_bytes().into(), key);
+        }
     }
 
     /// The link with which an owner last shortened a target, and the link's version at that time. Use the link only if
@@ -250,7 +295,7 @@ impl Floors {
         self.versions.get(&key).copied().unwrap_or(0)
     }
 
-    fn raise(&mut self, key: Key, version: i64, now: Duration) {
+    fn expire(&mut self, now: Duration) {
         while let Some(&(at, old, raised_to)) = self.noted.front() {
             if now < at + FLOOR_KEPT {
                 break;
@@ -260,6 +305,10 @@ impl Floors {
                 self.versions.remove(&old);
             }
         }
+    }
+
+    fn raise(&mut self, key: Key, version: i64, now: Duration) {
+        self.expire(now);
         if version > self.get(key) {
             self.versions.insert(key, version);
             self.noted.push_back((now, key, version));
@@ -268,162 +317,4 @@ impl Floors {
 }
 
 #[cfg(test)]
-mod tests {
-    use stint_model::domain::link::LinkContent;
-    use stint_model::domain::short_domain::Place;
-    use stint_model::domain::sparse::Sparse;
-    use stint_model::domain::timestamp::UnixMs;
-    use stint_model::ports::clock::ManualClock;
-
-    use super::*;
-
-    fn link(version: i64) -> Arc<Link> {
-        Arc::new(Link {
-            key: Key::new(7).unwrap(),
-            alias: None,
-            owner: OwnerId(1),
-            version,
-            created_at: UnixMs::new(0).unwrap(),
-            content: None,
-            naming: Sparse::default(),
-            place: Place::default(),
-        })
-    }
-
-    fn cache() -> (MemoryLinkCache, Arc<ManualClock>) {
-        let clock = Arc::new(ManualClock::default());
-        (MemoryLinkCache::new(100, Some(Duration::from_secs(30)), Arc::clone(&clock) as Arc<dyn Clock>), clock)
-    }
-
-    #[test]
-    fn a_link_expires_after_its_ttl() {
-        let (cache, clock) = cache();
-        cache.remember(&link(1));
-        clock.advance(Duration::from_secs(29));
-        cache.confirm(clock.monotonic());
-        assert!(cache.link(link(1).key).is_some());
-        clock.advance(Duration::from_secs(1));
-        assert!(cache.link(link(1).key).is_none());
-    }
-
-    /// How many seconds a link stays in a cache without a TTL, if the cache is confirmed for `confirmed_for` seconds.
-    fn seconds_kept(stored_after_clear: u64, confirmed_for: u64) -> u64 {
-        let clock = Arc::new(ManualClock::default());
-        let cache = MemoryLinkCache::new(100, None, clock.clone());
-        cache.clear();
-        clock.advance(Duration::from_secs(stored_after_clear));
-        cache.remember(&link(1));
-        let is_gone = |second: &u64| {
-            clock.advance(Duration::from_secs(1));
-            if *second <= confirmed_for {
-                cache.confirm(clock.monotonic());
-            }
-            cache.link(link(1).key).is_none()
-        };
-        (1..10_000).find(is_gone).unwrap()
-    }
-
-    #[test]
-    fn without_a_ttl_a_link_stays_while_it_is_confirmed_for_up_to_an_hour() {
-        assert_eq!([0, 600, u64::MAX].map(|confirmed_for| seconds_kept(60, confirmed_for)), [30, 630, 3600]);
-    }
-
-    #[test]
-    fn a_link_whose_read_may_have_begun_before_a_failover_is_never_confirmed() {
-        assert_eq!(seconds_kept(59, u64::MAX), 30);
-    }
-
-    #[test]
-    fn a_popular_link_is_unpacked_once_and_follows_every_change() {
-        let (cache, _) = cache();
-        let key = link(1).key;
-        cache.remember(&link(1));
-        assert!(Arc::ptr_eq(&cache.link(key).unwrap(), &cache.link(key).unwrap()));
-        cache.note_change(&link(2));
-        cache.note_version(key, 2);
-        assert_eq!(cache.link(key), Some(link(2)));
-        cache.note_version(key, 3);
-        assert_eq!(cache.link(key), None);
-        cache.remember(&link(3));
-        assert_eq!(cache.link(key), Some(link(3)));
-        cache.clear();
-        assert_eq!(cache.link(key), None);
-    }
-
-    #[test]
-    fn the_number_of_cached_links_is_limited() {
-        let (cache, _) = cache();
-        for number in 1..=10_000 {
-            let key = Key::new(number).unwrap();
-            cache.remember(&Arc::new(Link { key, ..Link::clone(&link(1)) }));
-        }
-        let kept = (1..=10_000).filter(|&number| cache.link(Key::new(number).unwrap()).is_some()).count();
-        assert!((50..=100).contains(&kept), "{kept}");
-    }
-
-    #[test]
-    fn a_long_link_counts_as_several() {
-        let (cache, _) = cache();
-        let url = format!("https://example.com/{}", "x".repeat(10 * BYTES_PER_ENTRY)).parse().unwrap();
-        let content = LinkContent::new(url);
-        for number in 1..=1000 {
-            let key = Key::new(number).unwrap();
-            cache.remember(&Arc::new(Link { key, content: Some(content.clone()), ..Link::clone(&link(1)) }));
-        }
-        let kept = (1..=1000).filter(|&number| cache.link(Key::new(number).unwrap()).is_some()).count();
-        assert!((1..=10).contains(&kept), "{kept}");
-    }
-
-    #[test]
-    fn a_late_reader_does_not_cache_an_old_version() {
-        let (cache, _) = cache();
-        cache.note_change(&link(2));
-        cache.remember(&link(1));
-        assert_eq!(cache.link(link(1).key).unwrap().version, 2);
-        assert_eq!(cache.floor(link(1).key), 2);
-    }
-
-    #[test]
-    fn of_two_changes_the_newer_one_stays_whatever_their_order() {
-        let (cache, _) = cache();
-        cache.note_change(&link(3));
-        cache.note_change(&link(2));
-        assert_eq!(cache.link(link(1).key).unwrap().version, 3);
-    }
-
-    #[test]
-    fn a_link_changed_by_another_node_is_a_miss_until_its_new_version_is_read() {
-        let (cache, _) = cache();
-        cache.remember(&link(1));
-        cache.note_version(link(1).key, 2);
-        assert!(cache.link(link(1).key).is_none());
-        cache.remember(&link(1));
-        assert!(cache.link(link(1).key).is_none(), "an outdated copy is not cached");
-        cache.remember(&link(2));
-        cache.note_version(link(1).key, 2);
-        assert_eq!(cache.link(link(1).key).unwrap().version, 2);
-    }
-
-    #[test]
-    fn clearing_forgets_links_and_keeps_floors() {
-        let (cache, _) = cache();
-        let alias: Alias = "our-summer-sale".parse().unwrap();
-        cache.note_change(&link(2));
-        cache.remember_alias(&alias, link(2).key);
-        cache.clear();
-        assert!(cache.link(link(1).key).is_none());
-        assert!(cache.alias(alias.as_str()).is_none());
-        assert_eq!(cache.floor(link(1).key), 2);
-    }
-
-    #[test]
-    fn floors_are_forgotten_after_a_minute() {
-        let (cache, clock) = cache();
-        cache.note_change(&link(2));
-        clock.advance(FLOOR_KEPT);
-        let other = Arc::new(Link { key: Key::new(8).unwrap(), ..(*link(2)).clone() });
-        cache.note_change(&other);
-        assert_eq!(cache.floor(link(1).key), 0);
-        assert_eq!(cache.floor(other.key), 2);
-    }
-}
+mod tests;

@@ -114,6 +114,14 @@ impl FollowChanges {
     /// # Errors
     /// [`StoreError`] if the primary doesn't respond. Changes that were read before stay recorded.
     pub async fn update(&mut self, now: Duration) -> Result<bool, StoreError> {
+        if let Some(timeline) = self.feed.later_timeline().filter(|later| (1..*later).contains(&self.local.timeline()))
+        {
+            // The caches may have commits that the failover has lost, and a replica knows better. Until a replay is
+            // finished, the shared cache isn't trusted.
+            self.reset();
+            self.shared.begin_replay().await;
+            self.local.set_timeline(timeline);
+        }
         let has_stalled = self.last_read.is_some_and(|at| now > at + STALLED_AFTER);
         if has_stalled {
             self.progress.0.send_replace(FeedPosition::default());
@@ -178,13 +186,15 @@ impl FollowChanges {
         self.reset();
         let (feed, shared) = (Arc::clone(&self.feed), Arc::clone(&self.shared));
         let mut full_read = FullRead::begin(&*feed, &*shared).await?;
+        // Only now, because the shared cache with the old timeline's links is no longer trusted.
+        self.local.set_timeline(full_read.timeline);
         self.seen = full_read.after;
         while let Some(changes) = full_read.next().await? {
             self.note_locally(&changes);
             self.track_numbers(&changes, now);
         }
         let Some(timeline) = full_read.finish().await? else { return Ok(false) };
-        // Links that were cached in the meantime may come from the primary before a failover.
+        // Links that were cached in the meantime may be older than changes that hadn't been read yet.
         self.local.clear();
         self.timeline = timeline;
         Ok(true)

@@ -22,7 +22,6 @@ use stint_model::domain::redirect::Rule;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource};
@@ -39,7 +38,7 @@ use super::passwords::{Password, Passwords};
 use super::resolve::ResolveLinks;
 use super::short_domains::ShortDomains;
 use super::targets::{TargetPolicy, TargetRefusal};
-use super::tiers::Tiers;
+use super::tiers::{AsOf, Tiers};
 
 /// How many keys to try for a new link. Two keys in a row are never taken by chance, but an import into an emptied
 /// deployment can occupy millions of consecutive keys. So each retry skips twice as many keys as the last.
@@ -356,7 +355,7 @@ impl CreateLinks {
 
     /// Sends the link to the store, with another key if its generated code is taken.
     async fn insert(&self, mut new: NewLink, request: &CreateRequest) -> Result<CreatedLink, CreateError> {
-        let as_of = self.tiers.position();
+        let as_of = self.tiers.as_of();
         for tried in 0..TRIES {
             let outcome = self.writes.submit(new.clone()).await.map_err(CreateError::Store)?;
             let (link, created, is_reusable) = match outcome {
@@ -387,7 +386,7 @@ impl CreateLinks {
     }
 
     /// Caches the link's alias. On a further domain, a generated code is looked up like an alias.
-    fn remember_name(&self, link: &Link, as_of: FeedPosition) {
+    fn remember_name(&self, link: &Link, as_of: AsOf) {
         let domain = link.domain();
         if let Some(alias) = &link.alias {
             self.tiers.remember_alias(&alias.on(domain), link.key, as_of);

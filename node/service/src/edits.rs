@@ -10,7 +10,6 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use stint_idgen::Key;
 use stint_model::domain::link::Link;
-use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::link_store::{Edit, EditRefusal, Editor, LinkStore, StoreError};
 use stint_model::ports::spawn::Spawn;
 use stint_tasks::batch::BatchError;
@@ -18,7 +17,7 @@ use stint_tasks::shares::{Shares, Sizes};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::tiers::Tiers;
+use super::tiers::{AsOf, Tiers};
 
 /// How many edits may be queued or running. Further edits wait.
 const SHARES: Sizes = Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 };
@@ -47,7 +46,7 @@ struct StoredEdit {
     edited: Edited,
     /// The version for the caches, which includes all changes up to `as_of`.
     newest: Option<Arc<Link>>,
-    as_of: FeedPosition,
+    as_of: AsOf,
     reply: oneshot::Sender<Edited>,
 }
 
@@ -113,7 +112,7 @@ impl Worker {
 
     /// Runs the transaction, and updates the cache in this node's memory.
     async fn store(&self, QueuedEdit { by, key, edit, reply }: QueuedEdit) -> StoredEdit {
-        let as_of = self.tiers.position();
+        let as_of = self.tiers.as_of();
         let edited = self.store.edit_as(by, key, edit).await.map(|edited| edited.map(Arc::new));
         // After an error, the edit may have been made or not. Read the link, so that the cache has the current version.
         let newest = match &edited {
@@ -121,7 +120,7 @@ impl Worker {
             Err(_) => self.store.find(key).await.unwrap_or_default().map(Arc::new),
         };
         if let Some(link) = &newest {
-            self.tiers.local().note_change(link);
+            self.tiers.note_change(link, as_of);
         }
         StoredEdit { key, edited, newest, as_of, reply }
     }

@@ -113,6 +113,7 @@ impl IdentifyCallers {
             }
             Credential::Person { id, stamp, team } => {
                 let Some(people) = &self.people else { return Ok(None) };
+                self.check_is_current()?;
                 let Some(person) = people.find(*id, *stamp, team.id).await? else { return Ok(None) };
                 // Look up the team's current name, because the session has the name from when it began.
                 let own = person.roles().find(|(own, _)| own.id == team.id).map(|(own, _)| own.clone());
@@ -125,6 +126,9 @@ impl IdentifyCallers {
 
     /// Whether this API key works and has the scope `admin`. This doesn't count as a use of it.
     pub async fn is_operator(&self, hash: ApiKeyHash) -> Result<bool, StoreError> {
+        if self.configured(hash).is_none() {
+            self.check_is_current()?;
+        }
         match (self.in_memory(hash), &self.keys) {
             (None, Some(keys)) => Ok(keys.working(hash).await?.is_some_and(|key| key.scopes.allow(Scope::Admin))),
             (found, _) => Ok(found.is_some_and(|identity| identity.is_operator())),
@@ -134,20 +138,38 @@ impl IdentifyCallers {
     /// Finds the sender of this API key. `None` if the key is unknown, expired or revoked.
     ///
     /// # Errors
-    /// [`StoreError`] if the key is neither configured nor cached, and the store doesn't respond.
+    /// [`StoreError`] if the key isn't configured, and the store doesn't respond or may not know of its revocation.
     pub async fn identify(&self, hash: ApiKeyHash) -> Result<Option<Arc<Identity>>, StoreError> {
+        if let Some(identity) = self.configured(hash) {
+            return Ok(Some(identity));
+        }
+        self.check_is_current()?;
+        self.identify_for_ids(hash).await
+    }
+
+    /// Like [`Self::identify`], but a server from before the last failover may confirm the key. This is only for issuing
+    /// IDs and renewing leases, which must not depend on the primary.
+    pub async fn identify_for_ids(&self, hash: ApiKeyHash) -> Result<Option<Arc<Identity>>, StoreError> {
         match (self.in_memory(hash), &self.keys) {
             (None, Some(keys)) => keys.find(hash).await,
             (found, _) => Ok(found),
         }
     }
 
-    /// Finds the sender of this API key if that doesn't need the database.
+    /// Like [`Self::identify_for_ids`], if that doesn't need the database.
     pub fn in_memory(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
+        self.configured(hash).or_else(|| self.keys.as_ref()?.cached(hash))
+    }
+
+    fn configured(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
         if self.configured.admin.is_some_and(|admin| admin.0.ct_eq(&hash.0).into()) {
             return Some(Arc::clone(&self.admin));
         }
-        self.configured.file.as_ref().and_then(|file| file.find(hash)).or_else(|| self.keys.as_ref()?.cached(hash))
+        self.configured.file.as_ref()?.find(hash)
+    }
+
+    fn check_is_current(&self) -> Result<(), StoreError> {
+        self.keys.as_ref().map_or(Ok(()), |keys| keys.store.check_is_current())
     }
 }
 

@@ -14,6 +14,7 @@ mod paths;
 mod tests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quick_cache::sync::Cache;
 use stint_idgen::{Key, KeyCodec};
@@ -22,17 +23,20 @@ use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::short_domain::{DomainId, Place};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{LinkStore, NEXT_SERVER_AFTER, Replicas, StoreError, VisitOutcome};
 use stint_tasks::batch::{BatchError, Batcher};
 use stint_tasks::hedge::hedge;
+use tokio::time::{Instant, sleep};
 
 use super::single_flight::{Outcome, SingleFlight};
-use super::tiers::{Tier, Tiers};
+use super::tiers::{AsOf, Tier, Tiers};
 
 /// How many times a read is tried while the link changes concurrently. In practice, retries are rare.
 const ATTEMPTS: usize = 8;
+/// How long a visitor waits for a locked link whose visit must be counted, and the longest pause between two attempts.
+const LOCKED_PATIENCE: Duration = Duration::from_secs(4);
+const LOCKED_PAUSE: Duration = Duration::from_millis(200);
 /// The capacity of the cache from codes to link keys: about 1 MB.
 const POPULAR_CODES: usize = 16_384;
 /// The capacity of the negative cache `not_inherited`: at most 5 MB.
@@ -73,6 +77,10 @@ pub struct Located {
     /// The hosts on which the matched name works. An additional name can differ in this from the link's first name.
     pub place: Place,
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("another transaction keeps the link locked")]
+struct LinkIsLocked;
 
 /// A link that was found by one of its names.
 struct Named {
@@ -147,6 +155,7 @@ impl ResolveLinks {
             LinkState::Limited(_) => match self.admit(link.key, count).await? {
                 VisitOutcome::Counted => Follow::To { link, limited: true, tier },
                 VisitOutcome::UsedUp => Follow::UsedUp,
+                VisitOutcome::Locked => return Err(StoreError::timed_out("count a visit", LinkIsLocked).into()),
                 VisitOutcome::NotLimited => {
                     self.refresh(link.key).await?;
                     return Ok(None);
@@ -208,7 +217,7 @@ impl ResolveLinks {
     async fn read_latest(&self, key: Key) -> Result<Option<Link>, StoreError> {
         match self.store.find(key).await {
             Err(error) if error.retryable() => {
-                self.store.find_on_replica(key, Replicas::All).await.ok_or(error).map(Some)
+                self.store.find_on_replica(key, Replicas::All).await.row().ok_or(error).map(Some)
             }
             found => found,
         }
@@ -251,39 +260,30 @@ impl ResolveLinks {
         }
         // Get the node's position in the change record first, so that the link read below includes all changes up to
         // it.
-        let as_of = self.tiers.position();
-        if !as_of.is_known() {
+        let as_of = self.tiers.as_of();
+        let accept = |answer| self.tiers.accept_link(answer, as_of).map(|link| Some((link, Tier::Replica)));
+        if !as_of.position.is_known() {
             // Nothing shows how old a replica's version is. It is only better than an error.
             return match self.read_primary(key, as_of).await {
-                Err(error) => self.read_replica(key, as_of, Replicas::All).await.map(Some).ok_or(error),
+                Err(error) => accept(self.store.find_on_replica(key, Replicas::All).await).ok_or(error),
                 found => found,
             };
         }
-        if let Some(found) = self.read_replica(key, as_of, Replicas::Near).await {
-            return Ok(Some(found));
+        let near = self.store.find_on_replica(key, Replicas::Near).await;
+        let others = near.last_resort();
+        if let Some(found) = accept(near) {
+            return Ok(found);
         }
-        let distant = async { self.read_replica(key, as_of, Replicas::Distant).await.map(Some) };
+        let last_resort = async { accept(self.store.find_on_replica(key, others).await) };
         // Boxed, so that the future of a cached redirect stays small.
-        Box::pin(hedge(self.read_primary(key, as_of), NEXT_SERVER_AFTER, distant)).await
+        Box::pin(hedge(self.read_primary(key, as_of), NEXT_SERVER_AFTER, last_resort)).await
     }
 
-    async fn read_primary(&self, key: Key, as_of: FeedPosition) -> Outcome {
+    async fn read_primary(&self, key: Key, as_of: AsOf) -> Outcome {
         // A missing link isn't cached, because another node may create it at any moment.
         let Some(link) = self.store.find(key).await?.map(Arc::new) else { return Ok(None) };
         self.tiers.remember(&link, as_of);
         Ok(Some((link, self.store_tier())))
-    }
-
-    /// Reads a link from a replica, unless the replica's version is outdated.
-    async fn read_replica(&self, key: Key, as_of: FeedPosition, among: Replicas) -> Option<(Arc<Link>, Tier)> {
-        let link = Arc::new(self.store.find_on_replica(key, among).await?);
-        // A version that passes this check includes every change up to `as_of`, because the cache remembers the link's
-        // new version (its floor) for every change that a usable replica could still lack.
-        if link.version < self.tiers.local().floor(key) {
-            return None;
-        }
-        self.tiers.remember(&link, as_of);
-        Some((link, Tier::Replica))
     }
 
     const fn store_tier(&self) -> Tier {
@@ -313,17 +313,42 @@ impl ResolveLinks {
         if let Some(key) = self.tiers.alias(alias).await {
             return Ok(Some(key));
         }
-        let as_of = self.tiers.position();
-        let key = self.store.find_alias(alias).await?;
-        if let Some(key) = key {
-            self.tiers.remember_alias(alias, key, as_of);
+        // Boxed, so that the future of a cached redirect stays small.
+        Box::pin(self.read_alias(alias)).await
+    }
+
+    /// Reads an alias's key from a replica or the primary, and caches it.
+    async fn read_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
+        let as_of = self.tiers.as_of();
+        let accept = |answer| self.tiers.accept_alias(alias, answer, as_of).map(Some);
+        let near = self.store.find_alias_on_replica(alias, Replicas::Near).await;
+        let others = near.last_resort();
+        if let Some(found) = accept(near) {
+            return Ok(found);
         }
-        Ok(key)
+        let primary = async {
+            Ok(self.store.find_alias(alias).await?.inspect(|key| self.tiers.remember_alias(alias, *key, as_of)))
+        };
+        let last_resort = async { accept(self.store.find_alias_on_replica(alias, others).await) };
+        hedge(primary, NEXT_SERVER_AFTER, last_resort).await
+    }
+
+    /// Counts a visit. A locked link is tried again in later batches, so that it holds up no other link.
+    async fn count_visit(&self, key: Key) -> Result<VisitOutcome, BatchError> {
+        let began = Instant::now();
+        loop {
+            match self.visits.submit(key).await? {
+                VisitOutcome::Locked if began.elapsed() < LOCKED_PATIENCE => {
+                    sleep((began.elapsed() / 2).min(LOCKED_PAUSE)).await;
+                }
+                outcome => return Ok(outcome),
+            }
+        }
     }
 
     async fn admit(&self, key: Key, count: bool) -> Result<VisitOutcome, BatchError> {
         if count {
-            return self.visits.submit(key).await;
+            return Box::pin(self.count_visit(key)).await;
         }
         let limit = self.store.find(key).await?.and_then(|link| link.content).and_then(|content| content.limit);
         Ok(match limit {
@@ -334,8 +359,9 @@ impl ResolveLinks {
     }
 
     async fn refresh(&self, key: Key) -> Result<(), StoreError> {
+        let as_of = self.tiers.as_of();
         if let Some(link) = self.store.find(key).await? {
-            self.tiers.local().note_change(&Arc::new(link));
+            self.tiers.note_change(&Arc::new(link), as_of);
         }
         Ok(())
     }

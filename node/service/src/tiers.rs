@@ -1,7 +1,7 @@
 //! The caches in front of the store: this process's memory, and the cache that all nodes share.
 //!
 //! A link from the shared cache is used, and copied into this process's memory, only if the process knows of no newer
-//! version.
+//! version. Nothing is cached if the timeline has changed since it was read.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::change_feed::FeedPosition;
-use stint_model::ports::link_store::LinkStore;
+use stint_model::ports::link_store::{LinkStore, ReplicaAnswer};
 use stint_model::ports::shared_cache::SharedCache;
 use tokio::time::sleep;
 
@@ -49,6 +49,15 @@ pub struct Tiers {
     shared: Option<SharedTier>,
 }
 
+/// What the node knew when a read or write of the store began.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct AsOf {
+    /// The timeline of the cache in memory.
+    timeline: u32,
+    /// How far the change record was read.
+    pub(super) position: FeedPosition,
+}
+
 /// The shared cache, and how far this node has read the change record. Only nodes that share a database have these.
 #[derive(Clone, Debug)]
 struct SharedTier {
@@ -79,13 +88,13 @@ impl Tiers {
     }
 
     async fn keep_shared(&self, key: Key, store: &dyn LinkStore) {
-        let as_of = self.position();
+        let as_of = self.as_of();
         if let Some(shared) = self.shared_at(as_of)
             && !shared.needs_replay()
             && !shared.touch(key).await
             && let Ok(Some(link)) = store.find(key).await
         {
-            shared.put_link(&Arc::new(link), as_of);
+            shared.put_link(&Arc::new(link), as_of.position);
         }
     }
 
@@ -99,33 +108,68 @@ impl Tiers {
         self.shared.is_some()
     }
 
-    /// How far the change record was read. Get the position before you read from the store.
-    pub(super) fn position(&self) -> FeedPosition {
-        self.shared.as_ref().map_or_else(FeedPosition::default, |shared| shared.progress.position())
+    /// Get this before you read from the store or write to it.
+    pub(super) fn as_of(&self) -> AsOf {
+        let timeline = self.local.timeline();
+        let position = self.shared.as_ref().map_or_else(FeedPosition::default, |shared| shared.progress.position());
+        AsOf { timeline, position }
     }
 
     /// A link from the shared cache, unless a newer version is known.
     pub(super) async fn shared_link(&self, key: Key) -> Option<Arc<Link>> {
+        let timeline = self.local.timeline();
         let link = self.shared.as_ref()?.cache.link(key).await?;
-        self.local.remember(&link);
+        self.local.remember(&link, timeline);
         (link.version >= self.local.floor(key)).then_some(link)
     }
 
-    /// Caches a link that was read from the store or created in it. `as_of` is the feed position from before that
-    /// access.
-    pub(super) fn remember(&self, link: &Arc<Link>, as_of: FeedPosition) {
-        self.local.remember(link);
+    /// Caches a link that was read from the store or created in it.
+    pub(super) fn remember(&self, link: &Arc<Link>, as_of: AsOf) {
+        self.local.remember(link, as_of.timeline);
         if let Some(shared) = self.shared_at(as_of) {
-            shared.put_link(link, as_of);
+            shared.put_link(link, as_of.position);
         }
     }
 
+    /// Caches the link in a replica's answer, and returns it, unless its version is outdated.
+    pub(super) fn accept_link(&self, answer: ReplicaAnswer<Link>, as_of: AsOf) -> Option<Arc<Link>> {
+        let is_own = matches!(answer, ReplicaAnswer::Found(_));
+        // A version that passes this check includes every change up to `as_of`, because the cache remembers the link's
+        // new version (its floor) for every change that a usable replica could still lack.
+        let link = Arc::new(answer.row().filter(|link| link.version >= self.local.floor(link.key))?);
+        if is_own {
+            self.remember(&link, as_of);
+        } else {
+            self.local.remember(&link, as_of.timeline);
+            self.local.taint();
+        }
+        Some(link)
+    }
+
+    /// Caches the key in a replica's answer for an alias, and returns it.
+    pub(super) fn accept_alias(&self, alias: &Alias, answer: ReplicaAnswer<Key>, as_of: AsOf) -> Option<Key> {
+        match answer {
+            ReplicaAnswer::Found(key) => self.remember_alias(alias, key, as_of),
+            ReplicaAnswer::OfOtherTimeline(key) => {
+                self.local.remember_alias(alias, key, as_of.timeline);
+                self.local.taint();
+            }
+            ReplicaAnswer::Missing | ReplicaAnswer::Unknown => {}
+        }
+        answer.row()
+    }
+
+    /// Records a committed change in this process's memory.
+    pub(super) fn note_change(&self, link: &Arc<Link>, as_of: AsOf) {
+        self.local.note_change(link, as_of.timeline);
+    }
+
     /// Records a committed change in the shared cache, stores the new version there, and tells the other nodes.
-    pub(super) async fn share_change(&self, link: &Arc<Link>, as_of: FeedPosition) {
+    pub(super) async fn share_change(&self, link: &Arc<Link>, as_of: AsOf) {
         let Some(shared) = self.shared_at(as_of) else { return };
         // If this fails, it does no harm: every node also records the change when it reads the change record.
-        shared.note_changes(as_of.timeline, &[(link.key, link.version)]).await;
-        shared.put_link(link, as_of);
+        shared.note_changes(as_of.position.timeline, &[(link.key, link.version)]).await;
+        shared.put_link(link, as_of.position);
         shared.announce();
     }
 
@@ -134,16 +178,17 @@ impl Tiers {
         if let Some(key) = self.local.alias(alias.as_str()) {
             return Some(key);
         }
+        let timeline = self.local.timeline();
         let key = self.shared.as_ref()?.cache.alias(alias).await?;
-        self.local.remember_alias(alias, key);
+        self.local.remember_alias(alias, key, timeline);
         Some(key)
     }
 
     /// Caches the key of an alias that was read from the store or created in it.
-    pub(super) fn remember_alias(&self, alias: &Alias, key: Key, as_of: FeedPosition) {
-        self.local.remember_alias(alias, key);
+    pub(super) fn remember_alias(&self, alias: &Alias, key: Key, as_of: AsOf) {
+        self.local.remember_alias(alias, key, as_of.timeline);
         if let Some(shared) = self.shared_at(as_of) {
-            shared.put_alias(alias, key, as_of);
+            shared.put_alias(alias, key, as_of.position);
         }
     }
 
@@ -165,7 +210,7 @@ impl Tiers {
     }
 
     /// The shared cache, if the position in the change record is known.
-    fn shared_at(&self, as_of: FeedPosition) -> Option<&dyn SharedCache> {
-        self.shared.as_ref().filter(|_| as_of.is_known()).map(|shared| &*shared.cache)
+    fn shared_at(&self, as_of: AsOf) -> Option<&dyn SharedCache> {
+        self.shared.as_ref().filter(|_| as_of.position.is_known()).map(|shared| &*shared.cache)
     }
 }

@@ -89,6 +89,11 @@ pub(super) trait Statements: Send + Sync + std::fmt::Debug + 'static {
         values: &[Value<'_>],
     ) -> impl Future<Output = Result<Vec<R>, StoreError>> + Send;
 
+    /// Fails if [`Self::read`] would ask a server that a failover has left behind.
+    fn check_is_current(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Runs a statement at most once, and commits it. Returns the first row of its result.
     fn write<R: Row>(
         &self,

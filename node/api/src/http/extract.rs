@@ -168,6 +168,22 @@ impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Authent
     }
 }
 
+/// A caller who issues IDs or renews a lease. For that, a server from before the last failover may confirm an API key.
+pub struct AuthenticatedForIds(pub(super) Authenticated);
+
+impl FromRequestParts<Arc<IdApi>> for AuthenticatedForIds {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, api: &Arc<IdApi>) -> Result<Self, Problem> {
+        let Some(key) = presented_key(&parts.headers)?.map(ApiKeyHash::of) else {
+            return <Authenticated as FromRequestParts<_>>::from_request_parts(parts, api).await.map(Self);
+        };
+        let identity = api.callers.identify_for_ids(key).await?.ok_or_else(unknown_key)?;
+        account::identify(identity.caller.owner);
+        Ok(Self(Authenticated { identity, credential: Credential::key(key) }))
+    }
+}
+
 /// The error for an API key that doesn't work.
 pub fn unknown_key() -> Problem {
     Interruption::KeyEnded.into()

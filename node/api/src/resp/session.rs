@@ -268,7 +268,7 @@ impl<'a> Session<'a> {
             return Ok(Answer::error("ERR", format!("the seeds of {MAX_PENDING} keys have failed; connect again")));
         }
         // The API key is checked for each command, because it may be revoked or expire while the connection is open.
-        let Some(sender) = self.commands.callers.identify(key).await? else {
+        let Some(sender) = self.commands.callers.identify_for_ids(key).await? else {
             self.key = None;
             return Ok(Answer::error("NOAUTH", "the API key was revoked"));
         };
@@ -361,7 +361,7 @@ impl<'a> Session<'a> {
 
     async fn sign_in(&mut self, key: &[u8]) -> Result<Answer, Problem> {
         let key = ApiKeyHash::of(&String::from_utf8_lossy(key));
-        if self.commands.callers.identify(key).await?.is_none() {
+        if self.commands.callers.identify_for_ids(key).await?.is_none() {
             self.commands.limits.note_guess(self.client).await.inspect_err(|_| self.is_open = false)?;
             return Ok(Answer::error("WRONGPASS", "the API key is unknown or revoked"));
         }

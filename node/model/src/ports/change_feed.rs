@@ -58,6 +58,11 @@ pub trait ChangeFeed: Send + Sync + std::fmt::Debug + 'static {
     /// number.
     async fn read(&self, after: i64, missing: &[i64], limit: usize) -> Result<ChangePage, StoreError>;
 
+    /// The timeline of a new primary that this node can't use, but whose replica it reads.
+    fn later_timeline(&self) -> Option<u32> {
+        None
+    }
+
     /// Deletes a batch of changes that are older than an hour, the lowest numbers first. Returns how many; 0 means that
     /// none are left. The newest old change is kept, so that its number still shows where the record begins.
     async fn forget_old_changes(&self) -> Result<u64, StoreError>;

@@ -75,6 +75,12 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
     /// Finds the key with this hash. `None` if it is unknown or revoked.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
 
+    /// Checks that the store knows which keys and sessions have been revoked.
+    ///
+    /// # Errors
+    /// [`StoreError::Unavailable`] if it reaches only servers that a failover has left behind.
+    fn check_is_current(&self) -> Result<(), StoreError>;
+
     /// Finds the key with this hash, even if it is revoked.
     async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
 

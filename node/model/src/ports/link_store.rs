@@ -249,6 +249,8 @@ pub enum VisitOutcome {
     UsedUp,
     /// The link no longer has a limit, or was deleted. Read it again.
     NotLimited,
+    /// Another transaction has locked the link. Nothing was counted, so try again.
+    Locked,
 }
 
 /// The position after which a list continues. Lists are sorted with the newest link first.
@@ -275,6 +277,31 @@ pub struct ListQuery {
     pub after: Option<ListPosition>,
     /// The maximum number of links.
     pub limit: usize,
+}
+
+/// What a replica says about a row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReplicaAnswer<T> {
+    /// The row is of this node's timeline.
+    Found(T),
+    /// The row may be of a commit that a failover has lost. This answer is only given while there is no primary.
+    OfOtherTimeline(T),
+    /// The replica lacks the row, which the primary may have all the same.
+    Missing,
+    /// There is no such replica, its queue is full, or it has failed or timed out.
+    Unknown,
+}
+
+impl<T> ReplicaAnswer<T> {
+    /// The row, of any timeline.
+    pub fn row(self) -> Option<T> {
+        if let Self::Found(row) | Self::OfOtherTimeline(row) = self { Some(row) } else { None }
+    }
+
+    /// After this answer of the near replicas, which ones are worth asking if the primary doesn't answer either.
+    pub const fn last_resort(&self) -> Replicas {
+        if matches!(self, Self::Unknown) { Replicas::All } else { Replicas::Distant }
+    }
 }
 
 /// How long a read waits for one database server before it asks another. The health checks notice a server that hangs
@@ -309,18 +336,17 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
     /// The link with this key, after the last acknowledged change. It can be deleted (a tombstone).
     async fn find(&self, key: Key) -> Result<Option<Link>, StoreError>;
 
-    /// Reads the link from a replica, which can lag behind. The result may be an older version. `None` doesn't mean
-    /// that the link doesn't exist.
-    async fn find_on_replica(&self, _key: Key, _among: Replicas) -> Option<Link> {
-        None
+    /// Reads the link from a replica, which can lag behind. The result may be an older version.
+    async fn find_on_replica(&self, _key: Key, _among: Replicas) -> ReplicaAnswer<Link> {
+        ReplicaAnswer::Unknown
     }
 
     /// Looks up the link key for an alias that can't be decoded like a generated code.
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError>;
 
-    /// Whether a replica answers that it has no link with this name. `key` is set if the name is a valid code.
-    async fn replica_lacks(&self, _name: &Alias, _key: Option<Key>) -> bool {
-        false
+    /// Looks up an alias on a replica. Within a timeline, an alias never changes its key.
+    async fn find_alias_on_replica(&self, _alias: &Alias, _among: Replicas) -> ReplicaAnswer<Key> {
+        ReplicaAnswer::Unknown
     }
 
     /// One page of a list. It ends early at [`PAGE_BYTES`](super::link_search::PAGE_BYTES).

@@ -197,7 +197,7 @@ async fn the_position_is_known_only_after_the_whole_record_was_read() {
     assert!(case.is_noted(5) && case.is_noted(7));
     assert_eq!(case.shared.take(), [Call::Begin, Call::Note(1, vec![5, 6, 7]), finish(1, 4)]);
     case.commit(&[8]);
-    case.local.remember(&link(8));
+    case.local.remember(&link(8), case.local.timeline());
     assert!(case.update(1).await);
     assert!(case.is_noted(8) && case.local.link(link(8).key).is_none());
     assert_eq!((case.position(), case.shared.take()), ((1, 8), vec![Call::Note(1, vec![8])]));
@@ -303,7 +303,7 @@ async fn one_update_reads_all_pages_of_a_long_record() {
 async fn a_new_timeline_clears_the_cache_and_an_old_one_is_ignored() {
     let mut case = Case::new(&[1, 2]);
     case.update(0).await;
-    case.local.remember(&link(50));
+    case.local.remember(&link(50), case.local.timeline());
     case.shared.take();
     case.record.changes.lock().clear();
     case.commit(&[1]);
@@ -351,7 +351,7 @@ async fn a_replay_is_not_finished_if_a_change_could_not_be_applied() {
 async fn after_a_long_outage_of_the_primary_the_cache_is_cleared_and_the_whole_record_read_again() {
     let mut case = Case::new(&[1]);
     case.update(0).await;
-    case.local.remember(&link(50));
+    case.local.remember(&link(50), case.local.timeline());
     case.record.is_down.store(true, Ordering::Relaxed);
     assert!(case.changes.update(Duration::from_secs(20)).await.is_err());
     assert_eq!(case.position(), (1, 1));
@@ -374,7 +374,7 @@ async fn after_20_seconds_without_a_read_the_position_is_unknown_and_the_cache_i
     case.record.is_down.store(true, Ordering::Relaxed);
     assert!(case.changes.update(Duration::from_secs(21)).await.is_err());
     assert!(!case.changes.progress().position().is_known());
-    case.local.remember(&link(50));
+    case.local.remember(&link(50), case.local.timeline());
     case.record.is_down.store(false, Ordering::Relaxed);
     case.commit(&[2]);
     case.shared.take();
@@ -414,8 +414,8 @@ async fn a_link_stays_in_memory_until_it_changes_or_the_record_is_no_longer_read
     for second in 1..=600 {
         case.clock.advance(Duration::from_secs(1));
         if second == 100 {
-            case.local.remember(&link(1));
-            case.local.remember(&link(2));
+            case.local.remember(&link(1), case.local.timeline());
+            case.local.remember(&link(2), case.local.timeline());
         }
         assert!(case.update(second).await);
     }

@@ -15,7 +15,7 @@ use percent_encoding::percent_decode_str;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, MAX_SEGMENTS, trim_punctuation};
 use stint_model::domain::short_domain::{DomainId, NameSet};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::link_store::{ReplicaAnswer, Replicas, StoreError};
 
 use super::{Located, Named, ResolveLinks, possible_name};
 
@@ -112,13 +112,18 @@ impl ResolveLinks {
         unconfirmed: &mut Option<StoreError>,
     ) -> Result<Option<Named>, StoreError> {
         match self.find_named(name).await {
-            Err(error)
-                if error.retryable() && self.store.replica_lacks(name, self.key_of_code(name.as_str())).await =>
-            {
+            Err(error) if error.retryable() && self.replica_lacks(name).await => {
                 *unconfirmed = Some(error);
                 Ok(None)
             }
             found => found,
+        }
+    }
+
+    async fn replica_lacks(&self, name: &Alias) -> bool {
+        match self.key_of_code(name.as_str()) {
+            Some(key) => matches!(self.store.find_on_replica(key, Replicas::All).await, ReplicaAnswer::Missing),
+            None => matches!(self.store.find_alias_on_replica(name, Replicas::All).await, ReplicaAnswer::Missing),
         }
     }
 }

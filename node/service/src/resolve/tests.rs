@@ -18,8 +18,11 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::{LinkContent, VisitLimit};
 use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
+use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::clock::ManualClock;
-use stint_model::ports::link_store::{CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, ListQuery, NewLink};
+use stint_model::ports::link_store::{
+    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, ListQuery, NewLink, ReplicaAnswer,
+};
 use stint_model::ports::spawn::Spawn as _;
 use stint_tasks::lifecycle::Tasks;
 use tokio::sync::Semaphore;
@@ -97,12 +100,12 @@ impl LinkStore for GatedStore {
         answer
     }
 
-    async fn find_on_replica(&self, key: Key, among: Replicas) -> Option<Link> {
+    async fn find_on_replica(&self, key: Key, among: Replicas) -> ReplicaAnswer<Link> {
         if among == Replicas::Distant {
-            return None;
+            return ReplicaAnswer::Unknown;
         }
         self.copy_reads.fetch_add(1, Ordering::Relaxed);
-        self.copies.lock().get(&key).cloned()
+        self.copies.lock().get(&key).cloned().map_or(ReplicaAnswer::Missing, ReplicaAnswer::Found)
     }
 
     async fn find_requests(&self, _: OwnerId, _: Vec<String>) -> Result<Vec<EarlierRequest>, StoreError> {
@@ -292,7 +295,7 @@ async fn a_read_that_began_before_a_change_returns_the_new_version() {
         let (mut first, mut second) = (pin!(case.version()), pin!(case.version()));
         assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending());
         case.store.put(&newest);
-        case.cache.note_change(&newest);
+        case.cache.note_change(&newest, 0);
         case.store.open_gate();
         assert_eq!((first.await, second.await), (Some(2), Some(2)));
         assert_eq!(case.cache.link(newest.key), Some(newest));

@@ -67,6 +67,10 @@ impl<S: Statements> KeyStore for Portable<S> {
         self.0.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
     }
 
+    fn check_is_current(&self) -> Result<(), StoreError> {
+        self.0.check_is_current()
+    }
+
     async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1");
         self.0.read("find a revoked API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()

@@ -63,6 +63,10 @@ impl ChangeFeed for PgStore {
         Ok(ChangePage { timeline: primary.timeline, previous, changes })
     }
 
+    fn later_timeline(&self) -> Option<u32> {
+        self.servers.later_timeline()
+    }
+
     async fn forget_old_changes(&self) -> Result<u64, StoreError> {
         let forget = |pool| async move { sqlx::query(FORGET).execute(&pool).await };
         Ok(self.run_repeatable("forget old changes", forget).await?.rows_affected())

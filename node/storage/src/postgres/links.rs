@@ -11,10 +11,9 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{
-    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NEXT_SERVER_AFTER, NewLink,
-    Replicas, StoreError, VisitOutcome,
+    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, ReplicaAnswer, Replicas,
+    StoreError, VisitOutcome,
 };
-use stint_tasks::hedge::hedge;
 
 use super::connection::ANSWERED_WITHIN;
 use super::row::{self, owner_id, select_page};
@@ -58,24 +57,16 @@ impl LinkStore for PgStore {
         self.links.on_primary(key).await
     }
 
-    async fn find_on_replica(&self, key: Key, among: Replicas) -> Option<Link> {
-        self.links.on_replica(&key, among).await.found()
+    async fn find_on_replica(&self, key: Key, among: Replicas) -> ReplicaAnswer<Link> {
+        self.links.on_replica(&key, among).await
     }
 
-    /// An alias never changes its key. So if a replica finds the alias, its answer is correct.
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
-        if let Some(key) = self.aliases.on_replica(alias, Replicas::Near).await.found() {
-            return Ok(Some(key));
-        }
-        let distant = async { self.aliases.on_replica(alias, Replicas::Distant).await.found().map(Some) };
-        hedge(self.aliases.on_primary(alias.clone()), NEXT_SERVER_AFTER, distant).await
+        self.aliases.on_primary(alias.clone()).await
     }
 
-    async fn replica_lacks(&self, name: &Alias, key: Option<Key>) -> bool {
-        match key {
-            Some(key) => self.links.on_replica(&key, Replicas::All).await.is_missing(),
-            None => self.aliases.on_replica(name, Replicas::All).await.is_missing(),
-        }
+    async fn find_alias_on_replica(&self, alias: &Alias, among: Replicas) -> ReplicaAnswer<Key> {
+        self.aliases.on_replica(alias, among).await
     }
 
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError> {

@@ -1,39 +1,55 @@
 //! Looks up links and aliases. Concurrent lookups on one server share a statement.
 //!
-//! Each server has its own queue, so a server that hangs delays only the lookups that were sent to it.
+//! Each server has its own queue, so a server that hangs delays only the lookups that were sent to it. A replica's
+//! statement also reads its timeline record, because its connection can lead to another server than the health check's.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::sync::Arc;
 
-use sqlx::{PgConnection, PgPool};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use sqlx::postgres::PgRow;
+use sqlx::{FromRow as _, PgConnection, PgPool, Row as _};
 use stint_idgen::Key;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
-use stint_model::ports::link_store::{NEXT_SERVER_AFTER, Replicas, StoreError};
+use stint_model::ports::link_store::{NEXT_SERVER_AFTER, ReplicaAnswer, Replicas, StoreError};
 use stint_model::ports::spawn::Spawn;
 use stint_tasks::batch::Batcher;
-use tokio::time::{Instant, timeout};
+use stint_tasks::hedge::hedge;
+use tokio::time::{Instant, timeout_at};
 
 use super::connection::{ANSWERED_WITHIN, is_broken, no_answer};
 use super::failed;
 use super::row::{self, LinkRow, Statement, decode_error, select_links};
-use super::servers::Servers;
+use super::servers::{READ_RECORD, ReadReplica, Servers};
 use super::statements::within;
 use crate::columns;
 
 static FIND_LINKS: Statement = Statement::new(|| select_links("FROM links WHERE key = ANY($1)"));
 const FIND_ALIASES: &str = "SELECT alias, key FROM aliases WHERE alias = ANY($1)";
+static FIND_LINKS_WITH_RECORD: Statement = Statement::new(|| with_record(&FIND_LINKS));
+static FIND_ALIASES_WITH_RECORD: Statement = Statement::new(|| with_record(FIND_ALIASES));
+
+/// Adds the timeline record to each row of a lookup. Without a match, there is one row whose other columns are null.
+fn with_record(lookup: &str) -> String {
+    format!("SELECT found.*, ({READ_RECORD}) AS record FROM (SELECT) AS one LEFT JOIN ({lookup}) AS found ON true")
+}
 
 /// What a row is looked up by: a link key for its link, or an alias for its link key.
-pub(super) trait LookupKey: Clone + Send + Sync + 'static {
-    type Row: Send + 'static;
+pub(super) trait LookupKey: Clone + Eq + Hash + Send + Sync + 'static {
+    type Row: Clone + Send + 'static;
     const OPERATION: &'static str;
 
-    /// Returns one result for each of `wanted`, in the same order.
-    fn find(
+    /// Runs the lookup. With `reads_record`, each row also has the column `record`.
+    fn fetch(
         connection: &mut PgConnection,
         wanted: &[Self],
-    ) -> impl Future<Output = sqlx::Result<Vec<Option<Self::Row>>>> + Send;
+        reads_record: bool,
+    ) -> impl Future<Output = sqlx::Result<Vec<PgRow>>> + Send;
+
+    fn decode(row: &PgRow) -> sqlx::Result<(Self, Self::Row)>;
 }
 
 /// The queues for one kind of lookup.
@@ -42,16 +58,7 @@ pub(super) struct Lookups<K: LookupKey> {
     servers: Arc<Servers>,
     primary: Batcher<K, Option<K::Row>>,
     /// One queue for each configured server, which is used while that server is a replica.
-    replicas: Arc<[Batcher<K, Option<K::Row>>]>,
-}
-
-/// What a replica says about a row.
-pub(super) enum ReplicaAnswer<T> {
-    Found(T),
-    /// The replica lacks the row, which the primary may have all the same.
-    Missing,
-    /// There is no such replica, its queue is full, or it has failed or timed out.
-    Unknown,
+    replicas: Arc<[Batcher<K, ReplicaAnswer<K::Row>>]>,
 }
 
 impl<K: LookupKey> Lookups<K> {
@@ -74,54 +81,97 @@ impl<K: LookupKey> Lookups<K> {
         self.primary.submit(wanted).await.map_err(|error| error.into_store_error(K::OPERATION))
     }
 
-    /// Asks one replica. The time limit includes the wait in its queue.
+    /// Returns the first answer of these replicas. The time limit includes the wait in their queues.
     pub(super) async fn on_replica(&self, wanted: &K, among: Replicas) -> ReplicaAnswer<K::Row> {
-        let Some(replica) = self.servers.replica_among(among) else { return ReplicaAnswer::Unknown };
-        // A distant replica is the last server to ask, and may need a new connection first.
-        let limit = if among == Replicas::Distant { ANSWERED_WITHIN } else { self.servers.replica_time_limit() };
-        let outcome = match timeout(limit, self.replicas[replica.index].submit(wanted.clone())).await {
+        // Other replicas are the last servers to ask, and a distant one may need a new connection first.
+        let limit = if among == Replicas::Near { self.servers.replica_time_limit() } else { ANSWERED_WITHIN };
+        let replicas = self.servers.replicas_among(among);
+        if replicas.is_empty() {
+            return ReplicaAnswer::Unknown;
+        }
+        self.ask_in_turn(wanted, &replicas, Instant::now() + limit).await.unwrap_or(ReplicaAnswer::Unknown)
+    }
+
+    /// Asks the first replica, and the next one too if the first fails or is slow.
+    fn ask_in_turn<'a>(
+        &'a self,
+        wanted: &'a K,
+        replicas: &'a [ReadReplica],
+        deadline: Instant,
+    ) -> BoxFuture<'a, Option<ReplicaAnswer<K::Row>>> {
+        let asking = async move {
+            let (first, others) = replicas.split_first().filter(|_| Instant::now() < deadline)?;
+            let next = async { self.ask_in_turn(wanted, others, deadline).await };
+            hedge(self.ask(wanted, first, deadline), NEXT_SERVER_AFTER, next).await.ok()
+        };
+        asking.boxed()
+    }
+
+    async fn ask(
+        &self,
+        wanted: &K,
+        replica: &ReadReplica,
+        deadline: Instant,
+    ) -> Result<ReplicaAnswer<K::Row>, StoreError> {
+        let outcome = match timeout_at(deadline, self.replicas[replica.index].submit(wanted.clone())).await {
             Ok(outcome) => outcome.map_err(|error| error.into_store_error(K::OPERATION)),
             Err(_) => Err(failed(K::OPERATION)(no_answer())),
         };
         replica.note_lookup(&outcome);
-        match outcome {
-            Ok(Some(row)) => ReplicaAnswer::Found(row),
-            Ok(None) => ReplicaAnswer::Missing,
-            Err(_) => ReplicaAnswer::Unknown,
-        }
+        outcome
     }
 }
 
-impl<T> ReplicaAnswer<T> {
-    pub(super) fn found(self) -> Option<T> {
-        if let Self::Found(row) = self { Some(row) } else { None }
-    }
-
-    pub(super) const fn is_missing(&self) -> bool {
-        matches!(self, Self::Missing)
-    }
+/// One result for each of `wanted`, in the same order.
+fn in_order<K: LookupKey>(wanted: &[K], rows: &[PgRow]) -> sqlx::Result<Vec<Option<K::Row>>> {
+    let has_match = |row: &&PgRow| !matches!(row.try_get::<Option<i64>, _>("key"), Ok(None));
+    let found: HashMap<K, K::Row> = rows.iter().filter(has_match).map(K::decode).collect::<sqlx::Result<_>>()?;
+    Ok(wanted.iter().map(|key| found.get(key).cloned()).collect())
 }
 
 async fn read_primary<K: LookupKey>(servers: Arc<Servers>, wanted: Vec<K>) -> Result<Vec<Option<K::Row>>, StoreError> {
     let wanted = &wanted;
-    servers.read(K::OPERATION, |pool: PgPool| async move { K::find(&mut *pool.acquire().await?, wanted).await }).await
+    let find =
+        |pool: PgPool| async move { in_order(wanted, &K::fetch(&mut *pool.acquire().await?, wanted, false).await?) };
+    servers.read(K::OPERATION, find).await
 }
 
-/// The short time limit applies only to the statement. Connecting goes on even if the callers have given up, so that
-/// later lookups have a connection.
 async fn read_replica<K: LookupKey>(
     servers: Arc<Servers>,
     index: usize,
     wanted: Vec<K>,
-) -> Result<Vec<Option<K::Row>>, StoreError> {
+) -> Result<Vec<ReplicaAnswer<K::Row>>, StoreError> {
+    let fetch = || Box::pin(fetch_from_replica(&servers, index, &wanted));
+    let rows = if servers.replica_time_limit() > NEXT_SERVER_AFTER {
+        // There is no primary to ask instead, and one silent connection would hold up the whole queue for long.
+        hedge(fetch(), NEXT_SERVER_AFTER, async { fetch().await.ok() }).await
+    } else {
+        fetch().await
+    };
+    let rows = rows.map_err(failed(K::OPERATION))?;
+    let record = rows.first().and_then(|row| row.try_get("record").ok());
+    let is_own = servers
+        .judge_answer(index, record)
+        .map_err(|error| StoreError::Unavailable { operation: K::OPERATION, source: Arc::new(error) })?;
+    let answer = |row| match row {
+        Some(row) if is_own => ReplicaAnswer::Found(row),
+        Some(row) => ReplicaAnswer::OfOtherTimeline(row),
+        None => ReplicaAnswer::Missing,
+    };
+    Ok(in_order(&wanted, &rows).map_err(failed(K::OPERATION))?.into_iter().map(answer).collect())
+}
+
+/// The short time limit applies only to the statement. Connecting goes on even if the callers have given up, so that
+/// later lookups have a connection.
+async fn fetch_from_replica<K: LookupKey>(servers: &Servers, index: usize, wanted: &[K]) -> sqlx::Result<Vec<PgRow>> {
     let began = Instant::now();
     loop {
-        let pool = servers.replica_at(index).ok_or(sqlx::Error::PoolClosed).map_err(failed(K::OPERATION))?;
-        let mut connection = pool.acquire().await.map_err(failed(K::OPERATION))?;
-        match within(servers.replica_time_limit(), K::find(&mut connection, &wanted)).await {
+        let replica = servers.replica_at(index).ok_or(sqlx::Error::PoolClosed)?;
+        let mut connection = replica.pool.acquire().await?;
+        match within(servers.replica_time_limit(), K::fetch(&mut connection, wanted, !replica.hides_record)).await {
             // While the primary is down, one dead connection would otherwise fail a whole batch of redirects.
             Err(error) if is_broken(&error) && began.elapsed() < NEXT_SERVER_AFTER => {}
-            found => return found.map_err(failed(K::OPERATION)),
+            rows => return rows,
         }
     }
 }
@@ -130,12 +180,14 @@ impl LookupKey for Key {
     type Row = Link;
     const OPERATION: &'static str = "find links";
 
-    async fn find(connection: &mut PgConnection, wanted: &[Self]) -> sqlx::Result<Vec<Option<Link>>> {
+    async fn fetch(connection: &mut PgConnection, wanted: &[Self], reads_record: bool) -> sqlx::Result<Vec<PgRow>> {
         let keys: Vec<i64> = wanted.iter().map(|key| key.get()).collect();
-        let rows: Vec<LinkRow> = sqlx::query_as(FIND_LINKS.as_str()).bind(keys).fetch_all(connection).await?;
-        let links = rows.into_iter().map(|row| row::link(row).map(|link| (link.key, link)));
-        let found: HashMap<Self, Link> = links.collect::<sqlx::Result<_>>()?;
-        Ok(wanted.iter().map(|key| found.get(key).cloned()).collect())
+        let statement = if reads_record { &FIND_LINKS_WITH_RECORD } else { &FIND_LINKS };
+        sqlx::query(statement.as_str()).bind(keys).fetch_all(connection).await
+    }
+
+    fn decode(row: &PgRow) -> sqlx::Result<(Self, Link)> {
+        row::link(LinkRow::from_row(row)?).map(|link| (link.key, link))
     }
 }
 
@@ -143,11 +195,14 @@ impl LookupKey for Alias {
     type Row = Key;
     const OPERATION: &'static str = "find aliases";
 
-    async fn find(connection: &mut PgConnection, wanted: &[Self]) -> sqlx::Result<Vec<Option<Key>>> {
+    async fn fetch(connection: &mut PgConnection, wanted: &[Self], reads_record: bool) -> sqlx::Result<Vec<PgRow>> {
         let aliases: Vec<&str> = wanted.iter().map(Self::as_str).collect();
-        let rows: Vec<(String, i64)> = sqlx::query_as(FIND_ALIASES).bind(aliases).fetch_all(connection).await?;
-        let keys = rows.into_iter().map(|(alias, key)| Ok((alias, columns::key(key).map_err(decode_error)?)));
-        let found: HashMap<String, Key> = keys.collect::<sqlx::Result<_>>()?;
-        Ok(wanted.iter().map(|alias| found.get(alias.as_str()).copied()).collect())
+        let statement = if reads_record { FIND_ALIASES_WITH_RECORD.as_str() } else { FIND_ALIASES };
+        sqlx::query(statement).bind(aliases).fetch_all(connection).await
+    }
+
+    fn decode(row: &PgRow) -> sqlx::Result<(Self, Key)> {
+        let (alias, key) = <(String, i64)>::from_row(row)?;
+        Ok((Self::from_stored(alias), columns::key(key).map_err(decode_error)?))
     }
 }

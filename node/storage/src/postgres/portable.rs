@@ -17,6 +17,10 @@ impl Statements for PgStore {
         self.read_anywhere(operation, |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await }).await
     }
 
+    fn check_is_current(&self) -> Result<(), StoreError> {
+        self.servers.check_is_current()
+    }
+
     async fn write<R: Row>(
         &self,
         operation: &'static str,

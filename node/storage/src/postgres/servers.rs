@@ -1,8 +1,8 @@
 //! Tracks which server is the primary, and which replicas can be read.
 //!
 //! Each server is checked twice a second. A server is written to only if it accepts writes, belongs to this database,
-//! and is on the highest timeline that any node has seen. A replica is read only if it isn't too far behind. Callers
-//! run their own statements, and report failures to this module.
+//! and is on the highest timeline that any node has seen. A replica is read only if it has the primary's history, and
+//! isn't too far behind. Callers run their own statements, and report failures to this module.
 
 mod address;
 mod admission;
@@ -12,6 +12,7 @@ mod check;
 mod deployment_id;
 mod distance;
 mod failed_writes;
+mod forks;
 mod parameters;
 mod pool;
 mod pooler;
@@ -24,6 +25,7 @@ mod replicas;
 mod restores;
 mod rotation;
 mod search_path;
+mod seen;
 mod sequences;
 mod server;
 mod snapshots;
@@ -47,11 +49,13 @@ use admission::NotAdmitted;
 pub(super) use check::Commits;
 pub use check::StuckCommits;
 use failed_writes::FailedWrites;
+pub(super) use forks::READ_RECORD;
 use parking_lot::Mutex;
 use pool::Pool;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
 pub(super) use record::{JUMP, MOVING};
+pub(super) use rotation::ReadReplica;
 use server::Server;
 use sqlx::postgres::{PgConnectOptions, PgPool};
 pub use status::{NoPrimary, ServersStatus};

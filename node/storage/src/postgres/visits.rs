@@ -1,24 +1,79 @@
 //! Counts the visits of links with a limit, many in one statement.
+//!
+//! Nodes wait for each other's locks, so that each gets its turn at a popular link. But a link that stays locked must not
+//! hold up the others of its batch. So the wait is short, and batches with such a link skip whatever is locked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
 
+use parking_lot::Mutex;
+use sqlx::PgPool;
 use stint_idgen::Key;
 use stint_model::ports::link_store::{StoreError, VisitOutcome};
+use tokio::time::Instant;
 
 use super::PgStore;
+use super::connection::code;
 
 /// Locks the links in the order of their keys, then adds the requested visits to each, up to its `max_visits`. After
 /// waiting for a lock, both CTEs see the latest version of the row.
-const COUNT: &str = "
-    WITH held AS (
-        SELECT links.key, greatest(0, least(wanted.visits, links.max_visits - links.visits)) AS granted
-        FROM unnest($1::bigint[], $2::bigint[]) AS wanted (key, visits) JOIN links USING (key)
-        WHERE links.max_visits IS NOT NULL
-        ORDER BY links.key FOR UPDATE OF links
-    ), counted AS (
-        UPDATE links SET visits = links.visits + held.granted FROM held WHERE links.key = held.key AND held.granted > 0
-    )
-    SELECT key, granted FROM held";
+macro_rules! count {
+    ($condition:literal, $locking:literal, $result:literal) => {
+        concat!(
+            "WITH held AS (
+                 SELECT links.key, greatest(0, least(wanted.visits, links.max_visits - links.visits)) AS granted
+                 FROM unnest($1::bigint[], $2::bigint[]) AS wanted (key, visits) JOIN links USING (key)
+                 WHERE links.max_visits IS NOT NULL ",
+            $condition,
+            " ORDER BY links.key FOR UPDATE OF links ",
+            $locking,
+            "), counted AS (
+                 UPDATE links SET visits = links.visits + held.granted
+                 FROM held WHERE links.key = held.key AND held.granted > 0
+             ) ",
+            $result
+        )
+    };
+}
+
+/// Postgres evaluates the subquery before it reads a row, and the setting lasts until the statement's commit.
+const COUNT: &str =
+    count!("AND (SELECT set_config('lock_timeout', '250ms', true)) IS NOT NULL", "", "SELECT key, granted FROM held");
+/// `granted` is null for a link that was skipped.
+const COUNT_UNLOCKED: &str = count!(
+    "",
+    "SKIP LOCKED",
+    "SELECT key, granted FROM links LEFT JOIN held USING (key) WHERE key = ANY($1) AND max_visits IS NOT NULL"
+);
+/// A statement that waited longer than this has waited for the whole table, which can't be skipped.
+const TABLE_IS_LOCKED_AFTER: Duration = Duration::from_secs(2);
+/// How many locked links a node remembers. Forgetting one only costs a short wait.
+const MAX_LOCKED: usize = 1_024;
+
+/// The links that were locked at the last attempt to count their visits.
+#[derive(Debug, Default)]
+pub(super) struct LockedLinks(Mutex<HashSet<i64>>);
+
+impl LockedLinks {
+    fn has_any(&self, keys: &[i64]) -> bool {
+        let locked = self.0.lock();
+        keys.iter().any(|key| locked.contains(key))
+    }
+
+    fn update(&self, keys: &[i64], granted: &BTreeMap<i64, Option<i64>>) {
+        let mut locked = self.0.lock();
+        if locked.len() > MAX_LOCKED {
+            locked.clear();
+        }
+        for key in keys {
+            if granted.get(key) == Some(&None) {
+                locked.insert(*key)
+            } else {
+                locked.remove(key)
+            };
+        }
+    }
+}
 
 impl PgStore {
     pub(super) async fn count_batch(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError> {
@@ -30,17 +85,27 @@ impl PgStore {
             *wanted.entry(key.get()).or_default() += 1;
         }
         let (wanted, visits): (Vec<i64>, Vec<i64>) = wanted.into_iter().unzip();
-        let count = |pool| {
-            let query = sqlx::query_as(COUNT).bind(&wanted).bind(&visits);
-            async move { query.fetch_all(&pool).await }
+        let (wanted, visits) = (&wanted, &visits);
+        let count = |pool: PgPool| async move {
+            let run = |statement: &'static str| sqlx::query_as(statement).bind(wanted).bind(visits).fetch_all(&pool);
+            if !self.locked_links.has_any(wanted) {
+                let began = Instant::now();
+                match run(COUNT).await {
+                    Err(error) if code(&error) == Some("55P03") && began.elapsed() < TABLE_IS_LOCKED_AFTER => {}
+                    counted => return counted,
+                }
+            }
+            run(COUNT_UNLOCKED).await
         };
-        let granted: Vec<(i64, i64)> = self.run_unrepeatable("count visits", count).await?;
+        let granted: Vec<(i64, Option<i64>)> = self.run_unrepeatable("count visits", count).await?;
+        let mut left: BTreeMap<i64, Option<i64>> = granted.into_iter().collect();
+        self.locked_links.update(wanted, &left);
         // If several requests want a visit of the same link, the earliest requests get the remaining visits.
-        let mut left: BTreeMap<i64, i64> = granted.into_iter().collect();
         let outcomes = keys.into_iter().map(|key| match left.get_mut(&key.get()) {
             None => VisitOutcome::NotLimited,
-            Some(0) => VisitOutcome::UsedUp,
-            Some(visits) => {
+            Some(None) => VisitOutcome::Locked,
+            Some(Some(0)) => VisitOutcome::UsedUp,
+            Some(Some(visits)) => {
                 *visits -= 1;
                 VisitOutcome::Counted
             }

@@ -10,7 +10,7 @@ const FIND_LINKS: &str = "FROM links WHERE key = ANY($1)";
 const FIND_ALIASES: &str = "FROM aliases WHERE alias = ANY($1)";
 
 /// Follows the links 0 to 9 until replicas answer.
-async fn until_replicas_answer(node: &Node) {
+pub(super) async fn until_replicas_answer(node: &Node) {
     eventually("redirects from a replica", || async {
         let before = node.found_in("primary").await;
         node.follow(0..10).await;
@@ -65,6 +65,7 @@ async fn a_replica_whose_lookups_hang_holds_up_no_other_and_the_doctor_names_it(
         diagnosis().await.contains(&format!("on the replica {} keep failing", hung.address()))
     })
     .await;
+    node.follow(10..60).await;
     assert!(node.found_in("replica").await - before >= 25, "the other replica answers its share");
     assert!(!diagnosis().await.contains(&format!("{} keep failing", healthy.address())));
     hung.postgres.execute("SELECT pg_wal_replay_resume()");

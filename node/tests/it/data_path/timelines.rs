@@ -20,7 +20,7 @@ async fn node(fleet: &Fleet, number: u64, source: &str, database: &str, flags: &
     fleet.serve_with(flags, number, &[("STINT_IDS__SOURCE", source), ("DATABASE_URL", database)]).await
 }
 
-async fn reaches(node: &Program, timeline: u32) {
+pub(super) async fn reaches(node: &Program, timeline: u32) {
     let admin = node.admin_client();
     let is_reached = || async { admin.sample("stint_db_primary_timeline").await == Some(timeline) };
     eventually(&format!("timeline {timeline}"), is_reached).await;
@@ -35,7 +35,7 @@ fn links(server: &Postgres) -> u64 {
 }
 
 /// Waits until the replica has everything that the primary has now.
-async fn caught_up(primary: &Postgres, replica: &Postgres) {
+pub(super) async fn caught_up(primary: &Postgres, replica: &Postgres) {
     let has_all = format!("SELECT pg_last_wal_replay_lsn() >= '{}'", primary.execute("SELECT pg_current_wal_lsn()"));
     eventually("the replica has caught up", || async { replica.execute(&has_all) == "t" }).await;
 }

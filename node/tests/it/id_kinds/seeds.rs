@@ -134,8 +134,8 @@ async fn an_increment_repeats_a_seed_that_an_outage_has_failed_and_no_seed_ends_
     let data = nodes.cluster.data(1).display().to_string();
     shell(&format!("mv {data} old && cp -a old {data}"), nodes.cluster.dir.path(), &[]).await;
     nodes.cluster.start(1, &[]).await;
-    let is_paused = || async { nodes.redis().await.ask("SETNX t:b 500").await.starts_with("-ERR namespace-paused") };
-    eventually("the seed is refused", is_paused).await;
+    let is_paused = || async { nodes.redis().await.ask("INCR t:used").await.starts_with("-ERR namespace-paused") };
+    eventually("the pattern is paused", is_paused).await;
     let answers = pipeline(&mut redis, "SETNX t:b 9000\nINCR t:b").await;
     assert!(answers.iter().all(|answer| answer.starts_with("-ERR namespace-paused")), "{answers:?}");
     printed(&nodes.nodes[0], "patterns set t.* --resume --floor 1000").await;

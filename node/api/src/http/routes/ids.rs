@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
-use crate::http::extract::{Authenticated, JsonBody, namespace_name};
+use crate::http::extract::{AuthenticatedForIds, JsonBody, namespace_name};
 use crate::http::state::IdApi;
 
 /// Serializing more IDs than this takes milliseconds, so longer lists need a permit for CPU-heavy work.
@@ -146,7 +146,7 @@ impl IssueIdsResponse {
 )]
 pub(crate) async fn issue_ids(
     State(api): State<Arc<IdApi>>,
-    authenticated: Authenticated,
+    AuthenticatedForIds(authenticated): AuthenticatedForIds,
     JsonBody(request): JsonBody<IssueIdsRequest>,
 ) -> Result<Response, Problem> {
     answer(&api, &authenticated.permit()?, request, HeaderMap::new()).await

@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
-use crate::http::extract::{Authenticated, JsonBody, parse_optional};
+use crate::http::extract::{Authenticated, AuthenticatedForIds, JsonBody, parse_optional};
 use crate::http::state::IdApi;
 
 /// A request for a lease.
@@ -127,7 +127,7 @@ pub(crate) async fn lease_worker(
 )]
 pub(crate) async fn renew_worker(
     State(api): State<Arc<IdApi>>,
-    authenticated: Authenticated,
+    AuthenticatedForIds(authenticated): AuthenticatedForIds,
     lease: Result<Path<String>, PathRejection>,
     JsonBody(request): JsonBody<WorkerLeaseRequest>,
 ) -> Result<Json<WorkerLeaseResponse>, Problem> {

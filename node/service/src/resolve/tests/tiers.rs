@@ -251,7 +251,7 @@ async fn a_link_is_reused_from_memory_only_while_it_is_unchanged() {
     let node = FleetNode::following();
     let tiers = Tiers::local_only(Arc::clone(&node.case.cache));
     let url = link(1).content.as_ref().unwrap().url.clone();
-    tiers.remember(&link(1), AT);
+    tiers.remember(&link(1), tiers.as_of());
     assert_eq!(tiers.reusable(OwnerId(1), None, &url), None, "it may have been created with `reuse: false`");
     node.tiers().remember_reusable(&link(1));
     assert_eq!(tiers.reusable(OwnerId(1), None, &url), None, "another node could delete it");
@@ -262,7 +262,7 @@ async fn a_link_is_reused_from_memory_only_while_it_is_unchanged() {
     assert_eq!(tiers.reusable(OwnerId(1), None, &url), None, "it has changed");
     let expiring = edited(3, |content| (content.url, content.expires_at) = (url.clone(), Some(UnixMs::MAX)));
     for changed in [expiring, link(4), tombstone(5)] {
-        node.case.cache.note_change(&changed);
+        node.case.cache.note_change(&changed, 0);
         tiers.remember_reusable(&changed);
         assert_eq!(tiers.reusable(OwnerId(1), None, &url), None, "{changed:?}");
     }

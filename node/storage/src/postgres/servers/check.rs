@@ -8,6 +8,7 @@ use stint_model::domain::warning::Warning;
 use tokio::time::Instant;
 
 use super::allowance::Allowance;
+use super::forks::TimelineRecord;
 use crate::postgres::connection::code;
 
 /// Reads everything about a server, with functions that any role may call. It uses the flushed WAL position, because
@@ -62,6 +63,8 @@ pub(super) struct Check {
     pub(super) allowance: Option<Allowance>,
     /// The error with which a primary rejected the last new connection, while the check's older connection still works.
     pub(super) refusal: Option<String>,
+    /// The server's timeline record, if this check has read it.
+    pub(super) record: Option<TimelineRecord>,
 }
 
 /// What the commits of a server wait for.
@@ -184,5 +187,6 @@ pub(super) async fn check(connection: &mut PgConnection, shows_log: bool) -> sql
         standbys: None,
         allowance: None,
         refusal: None,
+        record: None,
     })
 }

@@ -16,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::check::{Commits, Lineage, Role, StuckCommits, check_primary};
+use super::forks::TimelineRecord;
 use super::record::{self, Record};
 use super::succession::{Adopts, Claim, Origin, Outdated, Recorded, Succession, Used};
 use super::tracker::{Candidate, Tracker};
@@ -99,10 +100,10 @@ pub(super) async fn rehearse(tracker: &Tracker, deployment: Deployment) {
             let (connection, found) = chooser.connect(candidate).await?;
             connection.close().await?;
             let claim = chooser.claim(&found);
-            Ok(claim.judge().map(|_| claim.timeline())?)
+            Ok(claim.judge().map(|_| (claim.timeline(), found.record.clone()))?)
         };
         match in_time(judging).await {
-            Ok(timeline) => return tracker.use_as_primary(&mut tracker.state(), candidate, timeline),
+            Ok((timeline, record)) => return tracker.use_as_primary(&mut tracker.state(), candidate, timeline, record),
             Err(refusal) => chooser.note(candidate, &refusal),
         }
     }
@@ -154,6 +155,7 @@ struct Found {
     lineage: Lineage,
     position: u64,
     recorded: Recorded,
+    record: TimelineRecord,
 }
 
 impl Chooser<'_> {
@@ -179,7 +181,7 @@ impl Chooser<'_> {
         if self.tracker.state().seen[index].commits() == Commits::Stuck {
             return Err(StuckCommits.into());
         }
-        let used = in_time(self.record(&mut connection, lineage, may_renumber)).await?;
+        let (used, record) = in_time(self.record(&mut connection, lineage, may_renumber)).await?;
         // An error doesn't matter here, because everything is committed.
         let _ = timeout(RECORD_DEADLINE, connection.close()).await;
         if self.used.is_none_or(|last| last.timeline != used.timeline) {
@@ -190,7 +192,7 @@ impl Chooser<'_> {
         if used.timeline < state.newest || !state.candidates(self.tracker).contains(&candidate) {
             return Err(Refusal::Changed);
         }
-        self.tracker.use_as_primary(&mut state, candidate, used.timeline);
+        self.tracker.use_as_primary(&mut state, candidate, used.timeline, record);
         if !lineage.shows_log && self.used.is_none() {
             tracing::warn!(
                 "the database doesn't show its write-ahead log, like Amazon Aurora, so nodes read no replicas and \
@@ -222,10 +224,9 @@ impl Chooser<'_> {
         if record.code_key.as_ref().zip(self.deployment.code_key.as_ref()).is_some_and(|(its, ours)| its != ours) {
             return Err(Refusal::OtherCodeKey);
         }
-        let recorded = record.recorded();
-        match record.required_system.filter(|required| *required != lineage.system.to_string()) {
+        match record.required_system.clone().filter(|required| *required != lineage.system.to_string()) {
             Some(recorded) => Err(Refusal::OtherSystem { found: lineage.system, recorded }),
-            None => Ok(Found { lineage, position, recorded }),
+            None => Ok(Found { lineage, position, recorded: record.recorded(), record: record.timeline_record() }),
         }
     }
 
@@ -294,7 +295,7 @@ impl Chooser<'_> {
         connection: &mut PgConnection,
         lineage: Lineage,
         may_renumber: bool,
-    ) -> Result<Used, Refusal> {
+    ) -> Result<(Used, TimelineRecord), Refusal> {
         let mut transaction = connection.begin().await?;
         record::lock(&mut transaction).await?;
         // Read the highest announced timeline before the one in the database, because other nodes write them in the
@@ -309,7 +310,7 @@ impl Chooser<'_> {
             Succession::Adopted(offset) => offset,
         };
         let timeline = offset.saturating_add(lineage.timeline);
-        let began = record::write(&mut transaction, &found.recorded, timeline, offset).await?;
+        let (began, record) = record::write(&mut transaction, &found.recorded, timeline, offset).await?;
         super::deployment_id::assign(&mut transaction, matches!(succession, Succession::Adopted(_))).await?;
         transaction.commit().await?;
         match succession {
@@ -317,7 +318,7 @@ impl Chooser<'_> {
             Succession::Diverged => tracing::warn!(timeline, "{}: continuing on a new timeline", Refusal::Diverged),
             Succession::Adopted(_) => tracing::warn!(timeline, "adopted this database server in place of the old one"),
         }
-        Ok(Used { timeline, began, position: found.position })
+        Ok((Used { timeline, began, position: found.position }, record))
     }
 
     /// Records why a server was not chosen. Logs each reason once.

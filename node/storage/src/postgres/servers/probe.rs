@@ -8,6 +8,7 @@ use tokio::time::{Instant, timeout};
 
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Role, check, hides_log};
+use super::forks::TimelineRecord;
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use super::snapshots::OldestSnapshot;
@@ -37,6 +38,8 @@ pub(super) struct Probe<'a> {
     schema_warnings: Vec<Warning>,
     /// Why the server has rejected the last new connection.
     refusal: Option<String>,
+    /// Whether checks of a primary read its timeline record too, as those of a replica always do.
+    pub(super) reads_record: bool,
 }
 
 impl<'a> Probe<'a> {
@@ -53,6 +56,7 @@ impl<'a> Probe<'a> {
             sequence_warning: None,
             schema_warnings: Vec::new(),
             refusal: None,
+            reads_record: false,
         }
     }
 
@@ -109,7 +113,7 @@ impl<'a> Probe<'a> {
     async fn ask(&mut self, connection: &mut PgConnection) -> sqlx::Result<Check> {
         let mut found = self.read(connection).await?;
         if matches!(found.role, Role::Replica(_)) {
-            return Ok(found);
+            return Ok(Check { record: TimelineRecord::read(connection).await?, ..found });
         }
         if found.commits == Commits::Replicated {
             let (is_stuck, standbys) = standbys::read(connection).await?;
@@ -132,6 +136,9 @@ impl<'a> Probe<'a> {
                 Err(sqlx::Error::Database(_)) => {}
                 warnings => self.schema_warnings = warnings?,
             }
+        } else if self.reads_record {
+            // Not in the same check as the statements above, which take most of the deadline on a distant server.
+            found.record = TimelineRecord::read(connection).await?;
         }
         let old_snapshot = self.snapshot.as_ref().and_then(OldestSnapshot::complaint);
         Ok(Check {

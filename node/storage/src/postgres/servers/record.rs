@@ -2,6 +2,7 @@
 
 use sqlx::PgConnection;
 
+use super::forks::TimelineRecord;
 use super::restores;
 use super::succession::Recorded;
 
@@ -34,7 +35,7 @@ const READ: &str = concat!(
 const WRITE: &str = "
 INSERT INTO settings (name, value)
 VALUES ('timeline', concat_ws(' ', $1, $2, coalesce($3, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)))
-ON CONFLICT (name) DO UPDATE SET value = excluded.value RETURNING split_part(value, ' ', 3)::bigint";
+ON CONFLICT (name) DO UPDATE SET value = excluded.value RETURNING split_part(value, ' ', 3)::bigint, value";
 
 /// A promoted replica may not know the last blocks of link keys that the database recorded or issued. So the high-water
 /// marks of used keys jump ahead, once for each timeline. A mark of 0 jumps as well, because the first blocks may be
@@ -68,6 +69,10 @@ impl Record {
         sqlx::query_as(READ).persistent(false).bind(restores::SETTING).fetch_optional(transaction).await
     }
 
+    pub(super) fn timeline_record(&self) -> TimelineRecord {
+        TimelineRecord::new(self.timeline.as_deref())
+    }
+
     /// Parses the stored settings: on which timeline nodes last used the database, and whether it was moved since.
     pub(super) fn recorded(&self) -> Recorded {
         let word = |at: usize| self.timeline.as_deref()?.split(' ').nth(at)?.parse::<i64>().ok();
@@ -88,18 +93,19 @@ pub(super) async fn lock(transaction: &mut PgConnection) -> sqlx::Result<()> {
 }
 
 /// Records that the database is used on this timeline, and skips the link keys whose use a failover or restore may have
-/// lost. Returns when the timeline began.
+/// lost. Returns when the timeline began, and its record.
 pub(super) async fn write(
     transaction: &mut PgConnection,
     before: &Recorded,
     timeline: u32,
     offset: u32,
-) -> sqlx::Result<Option<i64>> {
-    let write = sqlx::query_scalar(WRITE).persistent(false).bind(i64::from(timeline)).bind(i64::from(offset));
-    let began = write.bind(before.began.filter(|_| before.timeline == timeline)).fetch_one(&mut *transaction).await?;
+) -> sqlx::Result<(Option<i64>, TimelineRecord)> {
+    let write = sqlx::query_as(WRITE).persistent(false).bind(i64::from(timeline)).bind(i64::from(offset));
+    let write = write.bind(before.began.filter(|_| before.timeline == timeline));
+    let (began, value): (_, String) = write.fetch_one(&mut *transaction).await?;
     let jump = if timeline > 1 { JUMP * i64::from(before.promotions_to(timeline)) } else { 0 };
     let timeline = i32::try_from(timeline).unwrap_or(i32::MAX);
     sqlx::query(JUMP_MARKS).persistent(false).bind(timeline).bind(jump).execute(&mut *transaction).await?;
     restores::jump_if_restored(transaction, timeline, jump).await?;
-    Ok(began)
+    Ok((began, TimelineRecord::new(Some(&value))))
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::check::{Progress, Role};
+use super::forks::TimelineRecord;
 
 /// How many WAL positions of the primary are remembered. With two checks a second, they cover more than eight minutes
 /// of steady writing.
@@ -50,6 +51,9 @@ pub(super) struct Measure<'a> {
     pub(super) until: Instant,
     /// The timeline of the primary, or of the last one.
     pub(super) timeline: Option<u32>,
+    /// The timeline record of that primary.
+    pub(super) record: TimelineRecord,
+    pub(super) has_primary: bool,
     /// The maximum lag of a replica that is read.
     pub(super) limit: Duration,
 }
@@ -114,16 +118,23 @@ impl Measure<'_> {
         MeasuredLag { behind, lag: behind.map_or(Duration::ZERO, |behind| behind.until(self.until)) }
     }
 
+    /// Whether a replica has replayed more than the primary had written at a later check.
+    pub(super) fn is_ahead(&self, answered_at: Instant, progress: &Progress) -> bool {
+        self.history.position().is_some_and(|primary| progress.replayed > primary)
+            && self.history.seen > Some(answered_at)
+    }
+
+    /// Whether a replica has received log that it hasn't replayed, or is known to receive the primary's.
+    pub(super) fn has_log_to_replay(&self, progress: &Progress) -> bool {
+        progress.paused || progress.received > Some(progress.replayed) || progress.following >= self.timeline
+    }
+
     /// Why a replica with this lag must not be read.
-    pub(super) fn objection(&self, answered_at: Instant, progress: &Progress, lag: Duration) -> Option<String> {
+    pub(super) fn objection(&self, progress: &Progress, lag: Duration) -> Option<String> {
         if let (Some(followed), Some(timeline)) = (progress.following, self.timeline)
             && followed < timeline
         {
             return Some(format!("it follows timeline {followed}, and the primary is on {timeline}"));
-        }
-        let primary = self.history.position();
-        if primary.is_some_and(|primary| progress.replayed > primary && self.history.seen > Some(answered_at)) {
-            return Some("it is ahead of the primary, so it follows another server".to_owned());
         }
         let paused = if progress.paused { ", and replay is paused" } else { "" };
         (lag > self.limit).then(|| {
@@ -131,15 +142,18 @@ impl Measure<'_> {
         })
     }
 
-    /// Why a server that isn't in recovery and isn't the primary in use must not be read.
-    pub(super) fn objection_to_primary(&self, role: &Role, has_primary: bool) -> Option<String> {
+    /// Why a server that isn't in recovery and isn't the primary in use must not be read. A replica that
+    /// `was_just_promoted` is read on, while the node takes the steps to use it as the primary.
+    pub(super) fn objection_to_primary(&self, role: &Role, was_just_promoted: bool) -> Option<String> {
         match role {
             Role::Primary { timeline, .. } if self.timeline.is_some_and(|newest| *timeline < newest) => {
                 Some(format!("it is an old primary, on timeline {timeline}"))
             }
-            Role::Primary { .. } if has_primary => Some("it is a primary, but another one is in use".to_owned()),
-            Role::Primary { writable: true, .. } => Some("it is a primary that isn't in use (yet)".to_owned()),
-            Role::Primary { writable: false, .. } | Role::Replica(_) => None,
+            Role::Primary { .. } if self.has_primary => Some("it is a primary, but another one is in use".to_owned()),
+            Role::Primary { writable: true, .. } if !was_just_promoted => {
+                Some("it is a primary that isn't in use (yet)".to_owned())
+            }
+            Role::Primary { .. } | Role::Replica(_) => None,
         }
     }
 }

@@ -21,6 +21,10 @@ pub(in crate::postgres) struct ReadReplica {
     pub(in crate::postgres) index: usize,
     pub(in crate::postgres) pool: PgPool,
     pub(super) is_distant: bool,
+    /// Whether a higher timeline than the server's has been known for a while.
+    pub(super) is_superseded: bool,
+    /// Whether a statement that reads the timeline record would wait for a lock.
+    pub(in crate::postgres) hides_record: bool,
     /// The lookups that have failed since the replica entered the rotation.
     pub(super) failed_lookups: FailureTracker,
 }
@@ -49,25 +53,30 @@ impl Servers {
         self.tracker.servers.len()
     }
 
-    /// A replica that isn't too far behind, if there is one. Replicas are chosen round-robin.
-    pub(in crate::postgres) fn replica_among(&self, replicas: Replicas) -> Option<ReadReplica> {
-        let rotation = self.tracker.rotation();
-        let mut fitting = rotation.iter().filter(|replica| replica.is_among(replicas));
-        let count = fitting.clone().count();
-        if count == 0 || !self.is_admitted() {
-            return None;
+    /// The replicas that can be read. The first is chosen round-robin.
+    pub(in crate::postgres) fn replicas_among(&self, replicas: Replicas) -> Vec<ReadReplica> {
+        if !self.is_admitted() {
+            return Vec::new();
         }
-        fitting.nth(self.next.fetch_add(1, Ordering::Relaxed) % count).cloned()
+        let mut fitting: Vec<_> = self.tracker.rotation().iter().filter(|it| it.is_among(replicas)).cloned().collect();
+        if fitting.len() > 1 {
+            let first = self.next.fetch_add(1, Ordering::Relaxed) % fitting.len();
+            fitting.rotate_left(first);
+        }
+        fitting
     }
 
-    /// The pool of the next replica, however far away it is.
+    /// The pool of the next replica, however far away it is. A superseded one is the last resort.
     pub(in crate::postgres) fn replica(&self) -> Option<PgPool> {
-        self.replica_among(Replicas::All).map(|replica| replica.pool)
+        self.replicas_among(Replicas::All)
+            .into_iter()
+            .min_by_key(|replica| replica.is_superseded)
+            .map(|replica| replica.pool)
     }
 
-    /// The pool of the server with this [`ReadReplica::index`], while that server is in the rotation.
-    pub(in crate::postgres) fn replica_at(&self, index: usize) -> Option<PgPool> {
-        self.tracker.rotation().iter().find(|replica| replica.index == index).map(|replica| replica.pool.clone())
+    /// The server with this [`ReadReplica::index`], while it is in the rotation.
+    pub(in crate::postgres) fn replica_at(&self, index: usize) -> Option<ReadReplica> {
+        self.tracker.rotation().iter().find(|replica| replica.index == index).cloned()
     }
 
     /// Takes a connection from a pool. If the caller gives up, a new connection is still completed, and stays in the

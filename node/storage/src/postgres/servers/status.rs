@@ -6,7 +6,8 @@ use stint_model::domain::database::{Cause, Database, Replica, Standbys, WriteBlo
 use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};
-use super::tracker::{Seen, State};
+use super::seen::Seen;
+use super::tracker::State;
 use super::{ProbeError, Servers};
 
 /// The servers, as this node sees them.

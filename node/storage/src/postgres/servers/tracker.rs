@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
-use stint_model::domain::database::WriteBlocker;
 use stint_telemetry::failing::FailureTracker;
 use stint_telemetry::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
@@ -17,11 +16,11 @@ use tokio::time::Instant;
 use super::Primary;
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Lineage, Role, StuckCommits};
-use super::distance::RoundTrips;
-use super::pool::Pool;
+use super::forks::{Rises, TimelineRecord};
 use super::probe_error::ProbeError;
-use super::replicas::{Behind, History, Measure};
+use super::replicas::{History, Measure};
 use super::rotation::ReadReplica;
+use super::seen::{Seen, keep_latest_history};
 use super::server::Server;
 use super::succession::era;
 
@@ -57,9 +56,13 @@ pub(super) struct State {
     pub(super) last: Option<Candidate>,
     /// The timeline of the current or last primary, including the offset that nodes add after a restore or upgrade.
     pub(super) timeline: u32,
+    /// The timeline record of the current or last primary, and since when the node has it.
+    pub(super) record: TimelineRecord,
+    record_since: Option<Instant>,
     /// The highest Postgres timeline that any node is known to have used, including the offset for restores and
     /// upgrades.
     pub(super) newest: u32,
+    rises: Rises,
     /// The highest timeline, as Postgres reports it, on which this node has seen a primary of the cluster in use.
     pub(super) highest: u32,
     /// The system identifiers of clusters that were replaced, or are only copies.
@@ -75,26 +78,6 @@ pub(super) struct State {
     history: History,
     /// When the primary's clock was last read, and its reading in Unix milliseconds.
     clock: Option<(Instant, u64)>,
-}
-
-/// What is known of one server.
-#[derive(Debug, Default)]
-pub(super) struct Seen {
-    pub(super) check: Option<Result<Check, ProbeError>>,
-    /// Why the server isn't used as the primary, although it says that it is one.
-    pub(super) refused: Option<WriteBlocker>,
-    slow_checks: u32,
-    /// Whether the server was the primary in use, and hasn't been a replica since.
-    pub(super) was_primary: bool,
-    behind: Option<Behind>,
-    /// The server's lag, if it is a replica and the lag is known.
-    pub(super) lag: Option<Duration>,
-    /// Why the server is excluded from reads. `None` if it is used for reads.
-    pub(super) exclusion: Option<String>,
-    pub(super) round_trips: RoundTrips,
-    is_distant: bool,
-    failed_lookups: FailureTracker,
-    pool: Option<Pool>,
 }
 
 impl Tracker {
@@ -128,6 +111,10 @@ impl Tracker {
         self.primary.read().clone()
     }
 
+    pub(super) fn has_primary(&self) -> bool {
+        self.primary.read().is_some()
+    }
+
     /// Whether the primary's commits are local, replicated synchronously, or stuck waiting for a standby.
     pub(super) fn commits(&self) -> Commits {
         *self.commits.read()
@@ -148,6 +135,9 @@ impl Tracker {
         seen.slow_checks = if check.as_ref().is_err_and(ProbeError::is_slow) { seen.slow_checks + 1 } else { 0 };
         if let Ok(check) = &check {
             seen.round_trips.note(check.answered_at - check.at);
+            if let Some(record) = &check.record {
+                seen.record = record.clone();
+            }
         }
         let was = seen.check.replace(check);
         self.report(index, was.as_ref(), &state);
@@ -193,6 +183,7 @@ impl Tracker {
             return;
         }
         state.newest = newest;
+        state.rises.note(newest);
         let Some((index, lineage)) = state.last else { return };
         self.drop_primary(&mut state, "another node uses a primary on a newer timeline");
         if era(newest) > era(state.timeline) {
@@ -225,7 +216,13 @@ impl Tracker {
 
     /// Starts using this server as the primary. `timeline` includes the offset that nodes add after a restore or
     /// upgrade.
-    pub(super) fn use_as_primary(&self, state: &mut State, (index, lineage): Candidate, timeline: u32) {
+    pub(super) fn use_as_primary(
+        &self,
+        state: &mut State,
+        (index, lineage): Candidate,
+        timeline: u32,
+        record: TimelineRecord,
+    ) {
         let is_new = timeline != state.timeline;
         if let Some(metrics) = &self.metrics
             && state.timeline > 0
@@ -239,6 +236,9 @@ impl Tracker {
         }
         state.highest = state.highest.max(lineage.timeline);
         (state.timeline, state.newest) = (timeline, state.newest.max(timeline));
+        state.rises.note(timeline);
+        state.record = record;
+        state.record_since = Some(Instant::now());
         (state.current, state.last, state.held_back) = (Some(index), Some((index, lineage)), None);
         state.foreign.retain(|system| *system != lineage.system);
         (state.seen[index].refused, state.is_denied) = (None, false);
@@ -273,15 +273,28 @@ impl Tracker {
         let lineage = state.last.map(|(_, lineage)| lineage);
         let held_back = state.held_back.filter(|(_, held)| state.current.is_none() && held.timeline >= state.highest);
         let to_primary = state.last.and_then(|(index, _)| state.seen[index].round_trips.fastest());
-        let State { seen, current, history, foreign, .. } = state;
-        let measure =
-            Measure { history, until, timeline: lineage.map(|lineage| lineage.timeline), limit: self.max_lag };
-        let mut rotation = Vec::new();
-        for (index, seen) in seen.iter_mut().enumerate().filter(|(index, _)| Some(*index) != *current) {
+        let State { seen, current, history, foreign, record, rises, .. } = state;
+        let measure = Measure {
+            history,
+            until,
+            timeline: lineage.map(|lineage| lineage.timeline),
+            record: record.clone(),
+            has_primary: current.is_some(),
+            limit: self.max_lag,
+        };
+        let judge = |(index, seen): (usize, &mut Seen)| {
             let is_held_back =
                 held_back.is_some_and(|(held, lineage)| held == index && seen.lineage() == Some(lineage));
             let is_ours = |system| lineage.map_or(!foreign.contains(&system), |lineage| lineage.system == system);
-            let exclusion = if is_held_back { None } else { seen.why_excluded(is_ours, &measure, current.is_some()) };
+            let exclusion = if is_held_back { None } else { seen.why_excluded(is_ours, &measure) };
+            (index, exclusion)
+        };
+        let mut exclusions: Vec<_> =
+            seen.iter_mut().enumerate().filter(|(index, _)| Some(*index) != *current).map(judge).collect();
+        keep_latest_history(seen, record, &mut exclusions);
+        let mut rotation = Vec::new();
+        for (index, exclusion) in exclusions {
+            let seen = &mut seen[index];
             self.report_rotation(index, seen.exclusion.as_ref(), exclusion.as_ref());
             seen.exclusion = exclusion;
             // Connections from before an outage are useless after it.
@@ -289,7 +302,7 @@ impl Tracker {
                 pool.close();
             }
             if seen.exclusion.is_none() {
-                rotation.push(self.read_replica(index, seen, to_primary));
+                rotation.push(self.read_replica(index, seen, to_primary, rises));
             } else {
                 seen.failed_lookups = FailureTracker::default();
             }
@@ -300,6 +313,7 @@ impl Tracker {
                 slow_checks: seen[index].slow_checks,
                 round_trips: std::mem::take(&mut seen[index].round_trips),
                 was_primary: true,
+                record: record.clone(),
                 ..Seen::default()
             };
         }
@@ -308,7 +322,7 @@ impl Tracker {
     }
 
     /// The rotation's entry for a server. `to_primary` is the round-trip time of the current or last primary.
-    fn read_replica(&self, index: usize, seen: &mut Seen, to_primary: Option<Duration>) -> ReadReplica {
+    fn read_replica(&self, index: usize, seen: &mut Seen, to_primary: Option<Duration>, rises: &Rises) -> ReadReplica {
         let server = &self.servers[index];
         let is_distant = seen.round_trips.is_distant(to_primary);
         match (std::mem::replace(&mut seen.is_distant, is_distant), is_distant) {
@@ -318,7 +332,15 @@ impl Tracker {
         }
         let pool = seen.pool.get_or_insert_with(|| server.pool(self.pool_size, None)).connections.clone();
         pool.set_connect_options(server.options());
-        ReadReplica { index, pool, is_distant, failed_lookups: seen.failed_lookups.clone() }
+        let is_superseded = rises.supersede(&seen.record);
+        ReadReplica {
+            index,
+            pool,
+            is_distant,
+            is_superseded,
+            hides_record: seen.hides_record(),
+            failed_lookups: seen.failed_lookups.clone(),
+        }
     }
 
     fn measure(&self, state: &State) {
@@ -366,6 +388,12 @@ impl State {
         Some(unix_ms + u64::try_from(told_at.elapsed().as_millis()).ok()?)
     }
 
+    /// Whether the next check of a primary should read its timeline record. That of the primary in use is known, but if a
+    /// replica has another one, a node that shares no timelines with this one may have replaced it.
+    pub(super) fn needs_record_of(&self, index: usize) -> bool {
+        self.current != Some(index) || self.seen.iter().any(|seen| seen.is_replica() && seen.record != self.record)
+    }
+
     /// Uses a server for reads until it can be written to.
     pub(super) fn hold_back(&mut self, candidate: Candidate) {
         self.held_back = Some(candidate).filter(|(_, lineage)| !self.foreign.contains(&lineage.system));
@@ -404,7 +432,18 @@ impl State {
                 Err("it is now a replica or a different primary".to_owned())
             }
             Some(Ok(Check { role: Role::Primary { writable: false, .. }, .. })) => Err("it is read-only".to_owned()),
-            Some(Ok(Check { at, answered_at, unix_ms, role: Role::Primary { position, .. }, allowance, .. })) => {
+            Some(Ok(Check {
+                at,
+                answered_at,
+                unix_ms,
+                role: Role::Primary { position, .. },
+                allowance,
+                record,
+                ..
+            })) => {
+                if let Some(record) = record.as_ref().filter(|it| it.number() > 0 && Some(*at) > self.record_since) {
+                    self.record = record.clone();
+                }
                 self.clock = Some((*answered_at, *unix_ms));
                 self.allowance = *allowance;
                 self.history.note(*at, *position);
@@ -415,47 +454,6 @@ impl State {
             }
             _ => Ok(()),
         }
-    }
-}
-
-impl Seen {
-    /// The server's cluster and timeline, if it was a primary at the last check.
-    fn lineage(&self) -> Option<Lineage> {
-        self.check.as_ref()?.as_ref().ok()?.lineage()
-    }
-
-    /// Whether the server's commits were local, replicated or stuck at the last check.
-    pub(super) fn commits(&self) -> Commits {
-        self.check.as_ref().and_then(|check| check.as_ref().ok()).map_or(Commits::Local, |check| check.commits)
-    }
-
-    /// Why this server must not be read. Also records its lag. `is_ours` takes a system identifier.
-    fn why_excluded(
-        &mut self,
-        is_ours: impl Fn(i64) -> bool,
-        measure: &Measure<'_>,
-        has_primary: bool,
-    ) -> Option<String> {
-        let check = match &self.check {
-            None => return Some("it was not checked yet".to_owned()),
-            Some(Err(error)) => return Some(error.to_string()),
-            Some(Ok(check)) => check,
-        };
-        if !is_ours(check.system) {
-            return Some("it belongs to another database cluster".to_owned());
-        }
-        let Role::Replica(progress) = &check.role else {
-            self.behind = None;
-            return measure.objection_to_primary(&check.role, has_primary);
-        };
-        self.was_primary = false;
-        if !check.shows_log {
-            return Some("it doesn't show its write-ahead log, so its lag is unknown: name only the writer".to_owned());
-        }
-        let measured = measure.lag(progress, self.behind);
-        self.behind = measured.behind;
-        self.lag = Some(measured.lag);
-        measure.objection(check.answered_at, progress, measured.lag)
     }
 }
 

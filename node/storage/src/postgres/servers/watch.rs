@@ -29,6 +29,7 @@ pub(super) async fn watch(tracker: Arc<Tracker>, index: usize, stop: Cancellatio
             if server.may_be_primary {
                 probe.renew(if tracker.primary().is_some() { CONNECTION_AGE } else { CONNECTION_AGE_IN_SEARCH }).await;
             }
+            probe.reads_record = tracker.state().needs_record_of(index);
             let check = probe.check().await;
             if let Some(budget) = check.as_ref().ok().and_then(|check| Some(check.allowance?.budget(tracker.pool_size)))
             {

@@ -13,7 +13,7 @@ use stint_model::domain::permit::{Permit, UseIds};
 use super::respond;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{Authenticated, read_body};
+use crate::http::extract::{AuthenticatedForIds, read_body};
 use crate::http::routes::namespaces::named;
 use crate::http::state::IdApi;
 
@@ -47,7 +47,7 @@ const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /
 )]
 pub(crate) async fn next_id(
     State(api): State<Arc<IdApi>>,
-    authenticated: Authenticated,
+    AuthenticatedForIds(authenticated): AuthenticatedForIds,
     name: Result<Path<String>, PathRejection>,
     uri: Uri,
     body: Body,

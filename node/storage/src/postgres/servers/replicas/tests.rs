@@ -23,7 +23,7 @@ fn history(start: Instant, positions: &[(u64, u64)]) -> History {
 }
 
 fn measure(history: &History, until: Instant) -> Measure<'_> {
-    Measure { history, until, timeline: Some(2), limit: LIMIT }
+    Measure { history, until, timeline: Some(2), record: TimelineRecord::default(), has_primary: true, limit: LIMIT }
 }
 
 #[test]
@@ -67,15 +67,14 @@ fn a_replica_that_follows_another_primary_is_not_read() {
     let start = Instant::now();
     let history = history(start, &[(0, 100), (2, 100)]);
     let measure = measure(&history, start + seconds(2));
-    let objection = |checked_at: u64, progress: &Progress| {
-        measure.objection(start + seconds(checked_at), progress, measure.lag(progress, None).lag)
-    };
-    assert_eq!(objection(1, &at(100)), None);
-    assert!(objection(1, &at(101)).unwrap().contains("ahead"));
-    assert_eq!(objection(3, &at(101)), None, "the last check of the primary is older");
+    let objection = |progress: &Progress| measure.objection(progress, measure.lag(progress, None).lag);
+    let is_ahead = |checked_at: u64, replayed| measure.is_ahead(start + seconds(checked_at), &at(replayed));
+    assert!(objection(&at(100)).is_none() && !is_ahead(1, 100));
+    assert!(is_ahead(1, 101));
+    assert!(!is_ahead(3, 101), "the last check of the primary is older");
     let old = Progress { following: Some(1), ..at(100) };
-    assert!(objection(1, &old).unwrap().contains("timeline 1"));
-    assert!(objection(1, &Progress { following: Some(2), ..at(100) }).is_none());
+    assert!(objection(&old).unwrap().contains("timeline 1"));
+    assert!(objection(&Progress { following: Some(2), ..at(100) }).is_none());
 }
 
 #[test]

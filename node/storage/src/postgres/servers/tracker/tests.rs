@@ -41,7 +41,12 @@ fn check(role: Role) -> Check {
         standbys: None,
         allowance: None,
         refusal: None,
+        record: Some(record(1)),
     }
+}
+
+fn record(timeline: u32) -> TimelineRecord {
+    TimelineRecord::new(Some(&format!("{timeline} 0 4711")))
 }
 
 const fn lineage(timeline: u32) -> Lineage {
@@ -56,7 +61,7 @@ fn unreachable(slow: bool) -> Result<Check, ProbeError> {
 fn with_primary() -> Tracker {
     let tracker = tracker();
     tracker.record(0, primary(1, 100));
-    tracker.use_as_primary(&mut tracker.state(), (0, lineage(1)), 1);
+    tracker.use_as_primary(&mut tracker.state(), (0, lineage(1)), 1, record(1));
     tracker
 }
 
@@ -157,4 +162,68 @@ async fn a_replica_is_ahead_only_of_a_primary_that_was_asked_after_the_replica_a
     pass(1).await;
     tracker.record(0, primary(1, 100));
     assert!(tracker.rotation().is_empty());
+}
+
+fn exclusion(tracker: &Tracker) -> String {
+    tracker.state().seen[2].exclusion.clone().unwrap_or_default()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_was_ahead_stays_out_until_it_has_moved_to_a_position_of_the_primary() {
+    let tracker = with_primary();
+    tracker.record(2, replica(150));
+    for (position, replayed, is_out) in [(100, 150, true), (200, 150, true), (200, 250, true), (250, 250, false)] {
+        pass(1).await;
+        tracker.record(0, primary(1, position));
+        tracker.record(2, replica(replayed));
+        assert_eq!(exclusion(&tracker).contains("it has forked"), is_out, "{position}, {replayed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn beside_a_primary_only_its_own_record_counts_and_lag_is_not_called_a_fork() {
+    let tracker = with_primary();
+    let with =
+        |progress, value| Ok(Check { record: Some(TimelineRecord::new(value)), ..check(Role::Replica(progress)) });
+    let lagging = Progress { replayed: 50, received: Some(100), ..Progress::default() };
+    for (progress, value, expected) in [
+        (lagging, None, "it hasn't replayed the beginning of timeline 1 yet"),
+        (Progress::default(), None, "it doesn't follow timeline 1"),
+        (Progress { replayed: 100, ..Progress::default() }, Some("1 0 815"), "it has forked"),
+    ] {
+        tracker.record(2, with(progress, value));
+        assert!(exclusion(&tracker).starts_with(expected), "{}", exclusion(&tracker));
+    }
+    assert!(tracker.state().needs_record_of(0));
+    pass(1).await;
+    tracker.record(0, Ok(Check { record: Some(TimelineRecord::new(Some("1 0 815"))), ..primary(1, 100).unwrap() }));
+    assert_eq!(exclusion(&tracker), "", "another node has replaced the primary's record");
+    assert!(!tracker.state().needs_record_of(0));
+    tracker.record(2, with(Progress { replayed: 100, ..Progress::default() }, None));
+    tracker.record(0, unreachable(false));
+    assert_eq!(exclusion(&tracker), "", "there is no primary");
+    tracker.record(1, with(Progress { replayed: 100, ..Progress::default() }, Some("1 0 815")));
+    assert!(exclusion(&tracker).contains("another server has the last primary's timeline"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_is_superseded_thirty_seconds_after_the_first_higher_timeline() {
+    let tracker = with_primary();
+    tracker.learn(2);
+    for (seconds, newest, expected) in [(29, 3, false), (1, 4, true)] {
+        pass(seconds).await;
+        tracker.learn(newest);
+        tracker.record(2, replica(100));
+        assert_eq!(tracker.rotation().iter().map(|it| it.is_superseded).collect::<Vec<_>>(), [expected]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_promoted_replica_is_read_until_it_is_used_but_a_replaced_primary_is_not() {
+    let tracker = with_primary();
+    tracker.record(1, replica(100));
+    tracker.record(1, primary(2, 110));
+    tracker.record(0, primary(1, 100));
+    assert!(tracker.primary().is_none());
+    assert_eq!(tracker.rotation().iter().map(|it| it.index).collect::<Vec<_>>(), [1]);
 }
