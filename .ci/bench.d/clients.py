@@ -32,7 +32,8 @@ class Proxy(Server):
         self.authority = work / "authority.pem"
         signed = ["-CA", self.authority, "-CAkey", work / "authority.key"]
         signed += ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
-        for name, options in [("authority", ["-addext", "keyUsage=keyCertSign"]), ("proxy", signed)]:
+        signing: list[object] = ["-addext", "keyUsage=keyCertSign"]
+        for name, options in [("authority", signing), ("proxy", signed)]:
             key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", work / f"{name}.key"]
             run(["openssl", "req", "-x509", *key, "-out", work / f"{name}.pem", "-subj", f"/CN={name}", *options])
         paths = "".join(f"{kind}_temp_path tmp;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
