@@ -202,4 +202,7 @@ async fn a_whole_number_may_be_written_with_a_fraction_of_zero() {
     for visits in [60.5, -1.0, 1e15] {
         create(visits).await.problem(422, "invalid-field");
     }
+    let negative = json!({ "url": "https://example.com/", "max_visits": -1 });
+    let as_integer = node.client().post("/api/v1/links", &negative).await.problem(422, "invalid-field");
+    assert_eq!(create(-1.0).await.problem(422, "invalid-field"), as_integer);
 }

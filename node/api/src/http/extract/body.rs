@@ -125,8 +125,8 @@ fn with_integers(mut json: &str) -> String {
     result + json
 }
 
-fn whole_number(value: &Value) -> Option<u64> {
-    value.as_f64()?.to_string().parse().ok().filter(|whole| *whole < 10_u64.pow(14))
+fn whole_number(value: &Value) -> Option<i64> {
+    value.as_f64()?.to_string().parse().ok().filter(|whole: &i64| whole.unsigned_abs() < 10_u64.pow(14))
 }
 
 /// Reads fields that are parsed already, with the same rules and errors as [`parse_object`].
