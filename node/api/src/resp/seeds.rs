@@ -28,7 +28,8 @@ impl PendingSeeds {
         self.0.len() <= MAX_PENDING
     }
 
-    /// Applies the namespace's seed, if it has one. The seed is forgotten if this succeeds, or if the sender can't increment the key anyway.
+    /// Applies the namespace's seed, if it has one. The seed is forgotten if this succeeds, or if the sender can't
+    /// increment the key anyway.
     pub(super) async fn apply(
         &mut self,
         ids: &IssueIds,

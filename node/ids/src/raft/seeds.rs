@@ -40,9 +40,12 @@ impl RaftIds {
         }
         // Seeds bypass the quota and the allocators' rate limit, on which a restore relies. So the limit is for all seeds
         // of a namespace together.
-        let unseeded = unseeded_floor(&spec, &self.context.pattern_of(name).await?).min(floor);
+        let unseeded = match &found {
+            Found::Pattern(pattern) => unseeded_floor(&spec, pattern),
+            Found::Namespace(_) => unseeded_floor(&spec, &self.context.pattern_of(name).await?),
+        };
         let most_skipped = most_skipped.min(spec.quota.unwrap_or(u64::MAX));
-        if wanted - unseeded > most_skipped {
+        if wanted - unseeded.min(floor) > most_skipped {
             return Err(too_high(Some(most_skipped)));
         }
         if matches!(found, Found::Pattern(_)) {
