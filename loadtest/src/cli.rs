@@ -7,16 +7,27 @@ use std::time::Duration;
 use clap::error::ErrorKind;
 use clap::{Parser, ValueEnum};
 
+use crate::pace::Pace;
+
+/// The error if the scenario `urls` has no file.
+pub(crate) const NEEDS_URLS: &str = "the scenario `urls` needs --urls FILE, with one URL per line";
+
 /// Puts load on Stint and checks every answer.
 ///
 /// The last line on stdout is a JSON object, and stderr has the first failures of each cause. Exit code 0: all checks
 /// passed. 1: a check failed or a threshold was exceeded. 64: the arguments are wrong, or the servers can't be used.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "stint-loadtest", version)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Options {
     /// The base URL of a node or proxy; repeat it to spread the users over several
-    #[arg(long = "target", value_name = "URL", required = true)]
+    #[arg(long = "target", value_name = "URL", required_unless_present = "resp_targets")]
     pub targets: Vec<String>,
+
+    /// For `ids`: the Redis port of a node, as redis://HOST:PORT or rediss://HOST:PORT; repeat it for several. Its
+    /// password is the API key
+    #[arg(long = "resp-target", value_name = "URL")]
+    pub resp_targets: Vec<String>,
 
     /// What the users do
     #[arg(long, value_enum, default_value_t = ScenarioName::Mixed)]
@@ -30,7 +41,13 @@ pub struct Options {
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub users: u32,
 
-    /// The most requests per second, over all users [default: no limit]
+    /// Send this many requests per second, however slow the servers are, and time each from when it was due. With
+    /// several rates (500,1000,2000), run each for --duration until one fails, to find the capacity
+    #[arg(long, value_name = "N,…", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    #[arg(conflicts_with_all = ["rate", "smoke"])]
+    pub steady: Vec<u32>,
+
+    /// The most requests per second, over all users. Slow servers get fewer, unlike with --steady [default: no limit]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub rate: Option<u32>,
 
@@ -75,15 +92,24 @@ pub struct Options {
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(2..=100_000))]
     pub bulk_rows: u32,
 
-    /// The namespace of the scenario `ids`; it is created if necessary, and never deleted
-    #[arg(long, value_name = "NAME", default_value = "loadtest")]
-    pub namespace: String,
+    /// The namespace of the scenario `ids`; it is created if necessary, and never deleted. If it has other than the
+    /// default settings, its name must begin with `loadtest` [default: loadtest]
+    #[arg(long, value_name = "NAME")]
+    namespace: Option<String>,
+
+    /// For `ids`: use the ordered namespace `loadtest-ordered`. The order is checked in every ordered namespace
+    #[arg(long)]
+    pub ordered: bool,
+
+    /// For `ids`: how many IDs each request draws [default: 1 to 500 over HTTP, 1 on the Redis port]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    pub count: Option<u64>,
 
     /// The servers' `http.redirect_status`
     #[arg(long, value_name = "STATUS", default_value_t = 302, value_parser = clap::value_parser!(u16).range(301..=308))]
     pub redirect_status: u16,
 
-    /// Fail if more requests than this failed
+    /// Fail if more requests than this got no answer, 429 or 5xx. A wrong answer always fails the run
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub max_failed: u64,
 
@@ -95,7 +121,7 @@ pub struct Options {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub p99: Option<Duration>,
 
-    /// Fail if there were fewer requests per second
+    /// Fail if there were fewer correct answers per second
     #[arg(long, value_name = "N")]
     pub min_rate: Option<f64>,
 
@@ -107,9 +133,37 @@ pub struct Options {
     #[arg(long, value_name = "DIR")]
     pub report_dir: Option<PathBuf>,
 
-    /// Run all scenarios in turn, about 20 s in total, with every tenth line of --urls
+    /// At the end, delete the links that the run has created, and their clicks
+    #[arg(long)]
+    pub clean_up: bool,
+
+    /// Run all scenarios in turn, about 20 s in total, with every tenth line of --urls. Without a shortener, only `ids`
     #[arg(long, conflicts_with_all = ["scenario", "duration"])]
     pub smoke: bool,
+}
+
+impl Options {
+    /// The namespace of the scenario `ids`.
+    pub(crate) fn namespace(&self) -> &str {
+        self.namespace.as_deref().unwrap_or(if self.ordered { "loadtest-ordered" } else { "loadtest" })
+    }
+
+    /// The scenarios that were asked for.
+    pub(crate) fn scenarios(&self) -> Vec<ScenarioName> {
+        match (self.smoke, self.targets.is_empty()) {
+            (false, _) => vec![self.scenario],
+            (true, false) => ScenarioName::ALL.to_vec(),
+            (true, true) => vec![ScenarioName::Ids],
+        }
+    }
+
+    /// The pace of each run of a scenario.
+    pub(crate) fn paces(&self) -> Vec<Pace> {
+        if self.steady.is_empty() {
+            return vec![self.rate.map_or(Pace::Free, Pace::Cap)];
+        }
+        self.steady.iter().copied().map(Pace::Steady).collect()
+    }
 }
 
 /// What the users of a run do.
@@ -207,13 +261,33 @@ fn mistake(options: &Options) -> Option<String> {
     if options.duration < Duration::from_secs(1) || options.duration.subsec_nanos() != 0 {
         return Some("--duration must be whole seconds, at least 1s".to_owned());
     }
-    if (options.smoke || options.scenario == ScenarioName::Urls) && options.urls.is_none() {
-        return Some("the scenario `urls` needs --urls FILE, with one URL per line".to_owned());
+    if options.scenario == ScenarioName::Urls && options.urls.is_none() {
+        return Some(NEEDS_URLS.to_owned());
+    }
+    let is_for_ids = options.ordered || options.count.is_some() || !options.resp_targets.is_empty();
+    if is_for_ids && !options.scenarios().contains(&ScenarioName::Ids) {
+        return Some("--ordered, --count and --resp-target are options of `ids`: add --scenario ids".to_owned());
     }
     if !matches!(options.redirect_status, 301 | 302 | 307 | 308) {
         return Some("--redirect-status must be 301, 302, 307 or 308".to_owned());
     }
-    None
+    (!options.steady.is_empty()).then(|| mistake_in_schedule(options))?
+}
+
+fn mistake_in_schedule(options: &Options) -> Option<String> {
+    let targets = options.targets.len() + options.resp_targets.len();
+    if options.scenario == ScenarioName::Urls {
+        return Some("the scenario `urls` has no --duration, which --steady needs: use --rate".to_owned());
+    }
+    if usize::try_from(options.users).is_ok_and(|users| users < targets) {
+        return Some(format!("--steady needs a user for each target: raise --users to at least {targets}"));
+    }
+    if !options.steady.is_sorted_by(|lower, higher| lower < higher) {
+        return Some("the rates of --steady must rise, and have no commas in them: 500,1000,2000".to_owned());
+    }
+    (options.steady.len() > 1 && options.min_rate.is_some()).then(|| {
+        "--min-rate doesn't fit several rates of --steady, which must each be reached: leave it out".to_owned()
+    })
 }
 
 /// Parses a duration such as `500ms`, `20s`, `5m` or `1h30m`.
@@ -273,13 +347,30 @@ mod tests {
         assert!(refused(&["--target", "http://a", "--scenario", "swim"]).contains("swim"));
         assert!(refused(&["--target", "http://a", "--duration", "500ms"]).contains("--duration"));
         assert!(refused(&["--target", "http://a", "--scenario", "urls"]).contains("--urls"));
-        assert!(refused(&["--target", "http://a", "--smoke"]).contains("--urls"));
         assert!(
             refused(&["--target", "http://a", "--smoke", "--urls", "f", "--duration", "5s"]).contains("--duration")
         );
         assert!(refused(&["--target", "http://a", "--redirect-status", "304"]).contains("--redirect-status"));
         assert!(refused(&["--target", "http://a", "--users", "0"]).contains("--users"));
         assert!(!refused(&["--nonsense"]).contains('\n'));
+    }
+
+    #[test]
+    fn options_that_contradict_each_other_are_refused() {
+        for (arguments, mistake) in [
+            ("--steady 500 --rate 500", "--rate"),
+            ("--steady 500 --smoke", "--smoke"),
+            ("--steady 500 --scenario urls --urls f", "use --rate"),
+            ("--steady 500 --target http://b --users 1", "at least 2"),
+            ("--steady 500,500", "must rise"),
+            ("--steady 1,500 --min-rate 5", "leave it out"),
+            ("--steady 1,000", "000"),
+            ("--ordered", "add --scenario ids"),
+            ("--resp-target redis://a", "add --scenario ids"),
+        ] {
+            let arguments: Vec<_> = ["--target", "http://a"].into_iter().chain(arguments.split(' ')).collect();
+            assert!(refused(&arguments).contains(mistake), "{arguments:?}");
+        }
     }
 
     #[test]

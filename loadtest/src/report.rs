@@ -1,31 +1,41 @@
 //! The verdict as one JSON object: what was done, how long it took, and what was wrong.
 
+mod capacity;
 pub(crate) mod console;
+mod details;
+mod files;
+mod graph;
 mod page;
+mod verdict;
 mod words;
 
 use std::fmt;
-use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context;
+use chrono::{DateTime, SecondsFormat, Utc};
 use serde::Serialize;
 
-pub(crate) use self::words::number;
+use self::details::Details;
+pub(crate) use self::files::Reports;
+pub(crate) use self::verdict::Findings;
+use crate::clean_up::CleanUp;
+use crate::cli::Options;
 use crate::measurement::Measurement;
+use crate::numbers::{milliseconds, per_second, rounded};
 pub use crate::run::Failure;
-use crate::run::{Run, Second, percentile};
-use crate::verify::counts::Count;
-use crate::verify::thresholds::{Measured, Thresholds};
+pub use crate::verify::limits::Limit;
+
+/// The failed check of a run that got SIGINT or SIGTERM.
+pub(crate) const INTERRUPTED: &str = "the run was interrupted";
 
 /// The verdict on one run or several.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Summary {
     /// The scenario.
     pub scenario: &'static str,
-    /// The number of requests under load.
+    /// The number of requests that were sent under load.
     pub requests: u64,
-    /// Requests without an answer or with a wrong one, and links that could not be created before the load.
+    /// Requests without an answer or with a wrong one, also before and after the load.
     pub failed: u64,
     /// New links (201).
     pub created: u64,
@@ -33,7 +43,8 @@ pub struct Summary {
     pub followed: u64,
     /// How many codes, IDs and aliases were given out twice.
     pub duplicates: u64,
-    /// The median response time, measured until the response headers arrive.
+    /// The median response time, until the response headers arrive or the request fails without them. With `--steady`,
+    /// it counts from when the request was due.
     pub p50_ms: f64,
     /// The 95th percentile.
     pub p95_ms: f64,
@@ -61,14 +72,65 @@ pub struct Summary {
     /// For the scenario `visitors`: how many clicks the servers' statistics show for the test links.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clicks_counted: Option<u64>,
-    #[serde(skip)]
-    pub(crate) by_second: Vec<Second>,
     /// How latency, memory and reserved IDs changed between the first and the last tenth of the scenario `soak`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drift: Option<Drift>,
-    /// The runs of a smoke test.
+    /// When the load began, in UTC.
+    pub started_at: String,
+    /// The failed requests that `--max-failed` can't allow.
+    pub wrong: u64,
+    /// Correct answers per second. With a rate, they are divided by the scheduled time.
+    pub correct_per_second: f64,
+    /// The figures of a run with `--steady`.
+    #[serde(flatten)]
+    pub schedule: Option<Schedule>,
+    /// Whether the IDs were checked for their order, over all users and targets.
+    pub order_checked: bool,
+    /// The answers with an ID that was too low.
+    pub out_of_order: u64,
+    /// What kept the load test itself from following its schedule.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limited_by: Option<Limit>,
+    /// For several rates: the highest that passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub holds_per_second: Option<u32>,
+    /// The same in a sentence, with what happened at the next rate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<String>,
+    /// How many links `--clean-up` has deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cleaned_up: Option<u64>,
+    /// A sentence for each period in which a target's requests were late or failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub disturbances: Vec<String>,
+    /// Advice on the test itself.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// The runs of a smoke test, or of several rates.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub runs: Vec<Summary>,
+    /// The name of the report's files.
+    #[serde(skip)]
+    name: String,
+    #[serde(skip)]
+    details: Details,
+}
+
+/// The figures of a run with `--steady`.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Schedule {
+    /// The requests per second that were due.
+    pub steady: u32,
+    /// The requests that no user was free to send before the end.
+    pub unsent: u64,
+    /// The median response time, counted from sending.
+    pub service_p50_ms: f64,
+    /// The 95th percentile.
+    pub service_p95_ms: f64,
+    /// The 99th percentile.
+    pub service_p99_ms: f64,
+    /// The longest time from sending.
+    pub service_max_ms: f64,
 }
 
 /// Values from the first and the last tenth of a long run. Values that the servers don't report are `null`.
@@ -94,45 +156,11 @@ impl Drift {
 }
 
 impl Summary {
-    /// The verdict on one run. `broken` contains the failed checks that don't concern a single request.
-    pub(crate) fn new(run: &Run, mut broken: Vec<String>, counts_compared: bool, drift: Option<Drift>) -> Self {
-        let (requests, failed, duplicates) = run.totals();
-        let (counts, times) = (run.counts(), run.times());
-        let seconds = times.elapsed().as_secs_f64();
-        let requests_per_second = if seconds > 0.0 { as_f64(requests) / seconds } else { 0.0 };
-        let at = |share| percentile(&times.all, share);
-        let measured = Measured { failed, p95: at(0.95), p99: at(0.99), rate: requests_per_second };
-        broken.extend(thresholds(run).broken(&measured));
-        if duplicates > 0 {
-            broken.push(format!("{duplicates} codes or IDs were issued twice"));
-        }
-        if requests == 0 {
-            broken.push("no request was sent".to_owned());
-        }
-        Self {
-            scenario: run.scenario.as_str(),
-            requests,
-            failed,
-            created: counts.get(Count::Created),
-            followed: counts.get(Count::Followed),
-            duplicates,
-            p50_ms: milliseconds(at(0.5)),
-            p95_ms: milliseconds(at(0.95)),
-            p99_ms: milliseconds(at(0.99)),
-            max_ms: milliseconds(Duration::from_micros(times.all.max())),
-            reused: counts.get(Count::Reused),
-            ids: counts.get(Count::Ids),
-            seconds: rounded(seconds),
-            requests_per_second: rounded(requests_per_second),
-            counts_compared,
-            passed: broken.is_empty(),
-            broken,
-            failures: run.failures(),
-            clicks_counted: None,
-            by_second: times.seconds,
-            drift,
-            runs: Vec::new(),
-        }
+    /// The verdict on a run that has no results.
+    pub(crate) fn unfinished(options: &Options, why: String) -> Self {
+        let scenario = if options.smoke { "smoke" } else { options.scenario.as_str() };
+        let started_at = timestamp(Utc::now());
+        Self { scenario, name: scenario.to_owned(), started_at, broken: vec![why], ..Self::default() }
     }
 
     /// Combines several runs: adds up their counts, and takes the worst value of each latency percentile.
@@ -141,7 +169,8 @@ impl Summary {
         let worst = |field: fn(&Self) -> f64| runs.iter().map(field).fold(0.0, f64::max);
         let seconds: f64 = runs.iter().map(|run| run.seconds).sum();
         let requests: u64 = sum(|run| run.requests);
-        let broken = |run: &Self| run.broken.iter().map(|line| format!("{}: {line}", run.scenario)).collect::<Vec<_>>();
+        let broken = |run: &Self| run.broken.iter().map(|line| format!("{}: {line}", run.label())).collect::<Vec<_>>();
+        let details = Details::of_all(runs.iter().map(|run| &run.details));
         Self {
             scenario,
             requests,
@@ -156,26 +185,31 @@ impl Summary {
             reused: sum(|run| run.reused),
             ids: sum(|run| run.ids),
             seconds: rounded(seconds),
-            requests_per_second: if seconds > 0.0 { rounded(as_f64(requests) / seconds) } else { 0.0 },
+            requests_per_second: per_second(requests, seconds),
             counts_compared: runs.iter().all(|run| run.counts_compared),
             passed: runs.iter().all(|run| run.passed),
             broken: runs.iter().flat_map(broken).collect(),
-            failures: Vec::new(),
-            clicks_counted: None,
-            by_second: Vec::new(),
-            drift: None,
+            started_at: runs.first().map(|run| run.started_at.clone()).unwrap_or_default(),
+            wrong: sum(|run| run.wrong),
+            correct_per_second: per_second(details.correct, details.rate_seconds),
+            order_checked: runs.iter().any(|run| run.order_checked),
+            out_of_order: sum(|run| run.out_of_order),
+            cleaned_up: runs.iter().filter_map(|run| run.cleaned_up).reduce(|sum, deleted| sum + deleted),
+            name: scenario.to_owned(),
+            details,
             runs,
+            ..Self::default()
         }
     }
 
-    /// Writes the verdict to `SCENARIO.summary.json` and `SCENARIO.html`.
-    pub(crate) fn write(&self, dir: &Path) -> anyhow::Result<()> {
-        let json = serde_json::to_string_pretty(self).expect("numbers and texts are JSON") + "\n";
-        for (extension, text) in [("summary.json", json), ("html", page::page(self))] {
-            let path = dir.join(format!("{}.{extension}", self.scenario));
-            std::fs::write(&path, text).with_context(|| format!("{} can't be written", path.display()))?;
-        }
-        Ok(())
+    pub(crate) fn was_interrupted(&self) -> bool {
+        self.broken.iter().any(|line| line == INTERRUPTED)
+    }
+
+    pub(crate) fn note_clean_up(&mut self, CleanUp { deleted, broken }: CleanUp) {
+        self.cleaned_up = Some(deleted);
+        self.passed &= broken.is_none();
+        self.broken.extend(broken);
     }
 }
 
@@ -186,21 +220,7 @@ impl fmt::Display for Summary {
     }
 }
 
-fn thresholds(run: &Run) -> Thresholds {
-    let options = &run.options;
-    Thresholds { max_failed: options.max_failed, p95: options.p95, p99: options.p99, min_rate: options.min_rate }
-}
-
-/// Milliseconds with three decimals.
-fn milliseconds(time: Duration) -> f64 {
-    rounded(time.as_secs_f64() * 1_000.0)
-}
-
-fn rounded(number: f64) -> f64 {
-    (number * 1_000.0).round() / 1_000.0
-}
-
-#[expect(clippy::cast_precision_loss, reason = "no run makes 2^52 requests")]
-fn as_f64(number: u64) -> f64 {
-    number as f64
+/// A time such as `2027-01-04T08:15:00.250Z`.
+fn timestamp(time: DateTime<Utc>) -> String {
+    time.to_rfc3339_opts(SecondsFormat::Millis, true)
 }

@@ -1,31 +1,42 @@
-//! What all users of a run share: the targets, the created links, the response times and the failures.
+//! What all users of a run share: the targets, the pace, the response times and the failures.
 
+mod disturbances;
 mod failures;
+mod machine;
+mod records;
+mod tally;
 mod times;
+mod unfollowed;
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use tokio::sync::{Barrier, Semaphore};
+use tokio::time::Instant;
 
+pub(crate) use self::disturbances::Disturbance;
 pub use self::failures::Failure;
-use self::failures::Failures;
-pub(crate) use self::times::{Second, Times, percentile};
+pub(crate) use self::failures::Failures;
+pub(crate) use self::machine::LoadMachine;
+pub(crate) use self::records::Records;
+pub(crate) use self::tally::{Endings, Tally};
+pub(crate) use self::times::{Sample, Times};
+use self::unfollowed::Unfollowed;
 use crate::cli::{Options, ScenarioName};
+use crate::interruption::Interruption;
+use crate::pace::{Pace, Pacer};
+use crate::targets::Target;
 use crate::terminal;
 use crate::verify::aliases::AliasRequests;
 use crate::verify::answer::{self, Link, Row};
-use crate::verify::clicks::LinkClicks;
 use crate::verify::counts::{Count, Counts};
-use crate::verify::fault::{Fault, Kind};
-use crate::verify::id_set::IdSet;
-use crate::verify::ledger::{Ledger, LinkKind, Outcome};
-use crate::wire::{Api, BulkForm, IdForm, Reply};
-use crate::zipf::Zipf;
+use crate::verify::fault::Fault;
+use crate::verify::ids::IdRun;
+use crate::verify::ledger::{LinkKind, Outcome};
+use crate::wire::{Api, BulkForm, Reply};
 
 /// The most concurrent bulk requests to one target. A node handles no more than this, and refuses others as
 /// `overloaded`.
@@ -34,20 +45,30 @@ const BULK_AT_A_TIME: usize = 4;
 /// How many requests compete for one alias, at most.
 const MAX_REQUESTS_PER_ALIAS: u32 = 8;
 
-/// What all users of a run share.
-#[derive(Debug)]
-pub(crate) struct Run {
+/// An answer that takes longer is late, unless `--p95` or `--p99` allow more.
+const LATE: Duration = Duration::from_millis(100);
+
+/// What a run is told to do.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
     pub(crate) scenario: ScenarioName,
     pub(crate) options: Options,
     /// Creates the requests.
     pub(crate) api: Api,
-    /// The targets' base URLs, without a slash at the end.
-    pub(crate) targets: Vec<String>,
-    /// Links to follow, the most popular first.
-    pub(crate) links: Vec<Link>,
+    pub(crate) targets: Vec<Target>,
     /// The URLs of the scenario `urls`.
     pub(crate) lines: Vec<String>,
-    /// The index of the next URL in `lines` to shorten.
+    pub(crate) interruption: Interruption,
+}
+
+/// What all users of a run share.
+#[derive(Debug)]
+pub(crate) struct Run {
+    pub(crate) plan: Plan,
+    pub(crate) pacer: Pacer,
+    pub(crate) records: Arc<Records>,
+    pub(crate) unfollowed: Unfollowed,
+    /// The index of the next URL in the plan's `lines` to shorten.
     pub(crate) next_line: AtomicUsize,
     /// The requests for each alias.
     pub(crate) aliases: Mutex<AliasRequests>,
@@ -55,71 +76,44 @@ pub(crate) struct Run {
     pub(crate) start: Barrier,
     /// Limits the concurrent bulk requests to each target.
     pub(crate) bulk_slots: Vec<Semaphore>,
-    /// How often the scenario `visitors` has requested each link, by the link's code.
-    pub(crate) clicks: Mutex<BTreeMap<String, LinkClicks>>,
-    failures: Mutex<Failures>,
-    finished_users: AtomicUsize,
-    zipf: Option<Zipf>,
-    /// A part of every URL and alias of this run, so that different runs don't conflict.
+    pub(crate) times: Mutex<Times>,
+    pub(crate) failures: Mutex<Failures>,
+    counts: Mutex<Counts>,
+    began_at: OnceLock<DateTime<Utc>>,
+    /// A part of every alias, so that different runs don't conflict.
     token: String,
     next_user: AtomicUsize,
-    next_url: AtomicU64,
-    ledger: Mutex<Ledger>,
-    ids: Mutex<IdSet>,
-    counts: Mutex<Counts>,
-    times: Mutex<Times>,
-    requests: AtomicU64,
-    failed: AtomicU64,
-    duplicates: AtomicU64,
+    finished_users: AtomicUsize,
 }
 
 impl Run {
     /// A run that has not begun.
-    pub(crate) fn new(
-        scenario: ScenarioName,
-        options: Options,
-        api: Api,
-        targets: Vec<String>,
-        lines: Vec<String>,
-    ) -> Self {
-        let users = options.users;
+    pub(crate) fn new(plan: Plan, pace: Pace, records: Arc<Records>) -> Self {
+        let Plan { options, targets, .. } = &plan;
+        let duration = (plan.scenario != ScenarioName::Urls).then_some(options.duration);
+        let late = options.p95.max(options.p99).map_or(LATE, |limit| limit.max(LATE));
         Self {
-            aliases: Mutex::new(AliasRequests::new(users.min(MAX_REQUESTS_PER_ALIAS).into())),
-            start: Barrier::new(usize::try_from(users).unwrap_or(usize::MAX)),
-            bulk_slots: targets.iter().map(|_| Semaphore::new(BULK_AT_A_TIME)).collect(),
-            times: Mutex::new(Times::new(options.duration)),
-            scenario,
-            options,
-            api,
-            targets,
-            links: Vec::new(),
-            lines,
+            pacer: Pacer::new(pace, duration, targets.len(), plan.interruption.clone()),
+            records,
+            unfollowed: Unfollowed::new(targets.len()),
             next_line: AtomicUsize::new(0),
-            finished_users: AtomicUsize::new(0),
-            clicks: Mutex::default(),
+            aliases: Mutex::new(AliasRequests::new(options.users.min(MAX_REQUESTS_PER_ALIAS).into())),
+            start: Barrier::new(usize::try_from(options.users).unwrap_or(usize::MAX)),
+            bulk_slots: targets.iter().map(|_| Semaphore::new(BULK_AT_A_TIME)).collect(),
+            times: Mutex::new(Times::new(options.duration, targets.len(), late)),
             failures: Mutex::default(),
-            zipf: None,
-            token: token(8),
-            next_user: AtomicUsize::new(0),
-            next_url: AtomicU64::new(0),
-            ledger: Mutex::default(),
-            ids: Mutex::default(),
             counts: Mutex::default(),
-            requests: AtomicU64::new(0),
-            failed: AtomicU64::new(0),
-            duplicates: AtomicU64::new(0),
+            began_at: OnceLock::new(),
+            token: records::token(),
+            next_user: AtomicUsize::new(0),
+            finished_users: AtomicUsize::new(0),
+            plan,
         }
     }
 
-    /// Sets the links to follow.
-    pub(crate) fn set_links(&mut self, links: Vec<Link>) {
-        self.zipf = Zipf::new(links.len(), self.options.zipf);
-        self.links = links;
-    }
-
-    /// Picks a random link by Zipf's law: links early in the list are picked most often.
-    pub(crate) fn popular_link(&self, rng: &mut impl Rng) -> Option<&Link> {
-        self.links.get(self.zipf.as_ref()?.sample(rng))
+    /// The name of this run's reports.
+    pub(crate) fn name(&self) -> String {
+        report_name(self.plan.scenario, self.pacer.pace, &self.plan.options)
     }
 
     /// Returns the number of the next user.
@@ -127,32 +121,20 @@ impl Run {
         self.next_user.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The base URL of the server after index `target`, in round-robin order.
-    pub(crate) fn next_target(&self, target: usize) -> &str {
-        &self.targets[(target + 1) % self.targets.len()]
+    /// The base URL of the target with this index.
+    pub(crate) fn base(&self, target: usize) -> &str {
+        &self.plan.targets[target].base
     }
 
-    /// Records that a user has finished. Returns whether it was the last one.
+    /// The index of the target after `target`, in round-robin order.
+    pub(crate) fn next_target(&self, target: usize) -> usize {
+        (target + 1) % self.plan.targets.len()
+    }
+
+    /// Records that a user of `urls` has run out of lines. Returns whether it was the last one.
     pub(crate) fn finish_user(&self) -> bool {
-        self.finished_users.fetch_add(1, Ordering::Relaxed);
-        self.is_finished()
-    }
-
-    /// Whether all users have finished. This only happens in `urls`.
-    pub(crate) fn is_finished(&self) -> bool {
-        self.finished_users.load(Ordering::Relaxed) >= usize::try_from(self.options.users).unwrap_or(usize::MAX)
-    }
-
-    /// A URL that was never shortened.
-    pub(crate) fn new_url(&self) -> String {
-        let number = self.next_url.fetch_add(1, Ordering::Relaxed);
-        format!("https://example.com/loadtest/{}/{number}?q={number}#top", self.token)
-    }
-
-    /// A URL with an international host and path that was never shortened.
-    pub(crate) fn new_international_url(&self) -> String {
-        let number = self.next_url.fetch_add(1, Ordering::Relaxed);
-        format!("https://bücher.example/straße/{}/{number}", self.token)
+        let finished = self.finished_users.fetch_add(1, Ordering::Relaxed) + 1;
+        finished >= usize::try_from(self.plan.options.users).unwrap_or(usize::MAX)
     }
 
     /// This run's alias for `number`. Aliases with odd numbers look like generated codes.
@@ -178,23 +160,35 @@ impl Run {
             _ => {}
         }
         let (link, outcome) = answer::created(url, alias, reply)?;
-        self.ledger.lock().note(&link.code, url, kind, outcome)?;
+        self.records.ledger.lock().note(&link.code, url, kind, outcome)?;
         Ok((link, outcome))
     }
 
-    /// Checks and records the answer to a bulk request that shortened `urls` without options.
+    /// Checks and records the answer to a bulk request that shortened `urls` without options. A row that was refused
+    /// doesn't hide a wrong one.
     pub(crate) fn note_bulk(&self, urls: &[String], form: BulkForm, reply: &Reply) -> Result<Vec<Row>, Fault> {
-        let rows = answer::bulk(urls.len(), form, reply)?;
-        let mut ledger = self.ledger.lock();
+        let answers = answer::bulk(urls.len(), form, reply)?;
+        let (mut rows, mut faults) = (Vec::new(), Vec::new());
+        let mut ledger = self.records.ledger.lock();
         let mut counts = self.counts.lock();
-        for row in &rows {
-            counts.add(if row.outcome == Outcome::New { Count::Created } else { Count::Reused }, 1);
+        for (answer, url) in answers.into_iter().zip(urls) {
+            match answer {
+                Ok(row) => {
+                    counts.add(if row.outcome == Outcome::New { Count::Created } else { Count::Reused }, 1);
+                    faults.extend(ledger.note(&row.code, url, LinkKind::Plain, row.outcome).err());
+                    rows.push(row);
+                }
+                Err(fault) => faults.push(fault),
+            }
         }
-        drop(counts);
-        for (row, url) in rows.iter().zip(urls) {
-            ledger.note(&row.code, url, LinkKind::Plain, row.outcome)?;
+        Fault::worst(faults).map(|()| rows)
+    }
+
+    /// Records that a link is about to be followed, so that `--clean-up` resets its statistics.
+    pub(crate) fn note_following(&self, link: &Link) {
+        if self.plan.options.clean_up {
+            self.records.ledger.lock().note_followed(&link.code);
         }
-        Ok(rows)
     }
 
     /// Checks and records the answer to following a link.
@@ -202,78 +196,55 @@ impl Run {
         if matches!(reply.status, 301 | 302 | 307 | 308) {
             self.counts.lock().add(Count::Followed, 1);
         }
-        answer::redirected(link, self.options.redirect_status, reply)
+        answer::redirected(link, self.plan.options.redirect_status, reply)
     }
 
-    /// Checks and records the answer to drawing IDs.
-    pub(crate) fn note_ids(&self, count: u64, form: IdForm, reply: &Reply) -> Result<(), Fault> {
-        let ranges = answer::drawn(count, form, reply)?;
-        self.counts.lock().add(Count::Ids, count);
-        let mut ids = self.ids.lock();
-        for range in ranges {
-            let twice = |id| Fault::new(Kind::Duplicate, format!("the ID {id} was issued twice"));
-            ids.insert(range.start, range.end).map_err(twice)?;
-        }
-        Ok(())
-    }
-
-    /// Records a request. `took` is the time until the response headers arrived, or `None` without a response.
-    pub(crate) fn note_request(&self, took: Option<Duration>) {
-        self.requests.fetch_add(1, Ordering::Relaxed);
-        self.times.lock().record(took);
+    /// Checks and records the IDs of one answer. `floor` was read from the records before the request was sent.
+    pub(crate) fn note_ids(&self, runs: &[IdRun], floor: u64) -> Result<(), Fault> {
+        self.counts.lock().add(Count::Ids, runs.iter().map(|run| run.count).sum());
+        self.records.ids.note(runs, floor)
     }
 
     /// Records a failed request, and prints the first few failures of each cause on stderr. `possible_counts` is what
     /// the request may still have added to the servers' metrics.
     pub(crate) fn note_failure(&self, what: &str, fault: &Fault, possible_counts: &[(Count, u64)]) {
-        self.failed.fetch_add(1, Ordering::Relaxed);
-        if fault.kind == Kind::Duplicate {
-            self.duplicates.fetch_add(1, Ordering::Relaxed);
-        }
         if fault.may_have_succeeded() {
             let mut counts = self.counts.lock();
             for &(count, n) in possible_counts {
                 counts.add_unknown(count, n);
             }
         }
-        self.times.lock().record_failure();
         if self.failures.lock().note(what, fault) {
             terminal::warn(&format!("{what}: {fault}"));
         }
     }
 
-    /// The failed requests so far, by their cause.
-    pub(crate) fn failures(&self) -> Vec<Failure> {
-        self.failures.lock().by_cause()
+    /// Records the requests of a schedule that were due before `end`, and that no user has sent.
+    pub(crate) fn note_unsent(&self, end: Instant) {
+        let mut times = self.times.lock();
+        for unsent in self.pacer.unsent(end) {
+            times.record_unsent(unsent.target, unsent.due - self.pacer.began(), end - unsent.due, unsent.count);
+        }
     }
 
-    /// Marks the beginning of the load.
-    pub(crate) fn begin(&self) {
-        self.times.lock().begin();
+    /// The time on the clock when the load began. The first call begins it.
+    pub(crate) fn begin(&self) -> DateTime<Utc> {
+        self.pacer.began();
+        *self.began_at.get_or_init(Utc::now)
     }
 
     /// The counts so far.
     pub(crate) fn counts(&self) -> Counts {
         self.counts.lock().clone()
     }
-
-    /// The response times so far.
-    pub(crate) fn times(&self) -> Times {
-        self.times.lock().clone()
-    }
-
-    /// The numbers of requests, of failed ones, and of codes or IDs that were issued twice.
-    pub(crate) fn totals(&self) -> (u64, u64, u64) {
-        let read = |number: &AtomicU64| number.load(Ordering::Relaxed);
-        (read(&self.requests), read(&self.failed), read(&self.duplicates))
-    }
 }
 
-/// Random letters and digits.
-fn token(length: usize) -> String {
-    const LETTERS: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
-    let mut rng = SmallRng::from_os_rng();
-    (0..length).map(|_| char::from(LETTERS[rng.random_range(0..LETTERS.len())])).collect()
+/// The name of a run's reports: the scenario, and for a step of `--steady 500,1000` also its rate.
+pub(crate) fn report_name(scenario: ScenarioName, pace: Pace, options: &Options) -> String {
+    match pace {
+        Pace::Steady(rate) if options.steady.len() > 1 => format!("{}-{rate}", scenario.as_str()),
+        _ => scenario.as_str().to_owned(),
+    }
 }
 
 /// Ten Base62 characters, so that the alias has the form of a code: five from the token and five from the number.
@@ -290,7 +261,7 @@ mod tests {
     fn short_aliases_have_ten_characters_and_tokens_differ() {
         assert_eq!(short_alias("abcdefgh", 1), "abcde00001");
         assert_eq!(short_alias("abcdefgh", 47), "abcde0002f");
-        assert_eq!(token(8).len(), 8);
-        assert_ne!(token(8), token(8));
+        assert_eq!(records::token().len(), 8);
+        assert_ne!(records::token(), records::token());
     }
 }

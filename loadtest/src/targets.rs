@@ -1,19 +1,46 @@
 //! The servers' addresses. They are checked before the load begins, so that a mistake causes one error line instead of
 //! ten thousand failed requests.
 
+pub(crate) mod namespace;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use futures_util::future::join_all;
 use reqwest::{Certificate, Client, Url};
 
 use crate::cli::{Options, ScenarioName};
+use crate::resp::Port;
 use crate::verify::metrics::Snapshot;
-use crate::wire::{Api, Reply, chain, client_builder};
+use crate::wire::{Api, Reply, TIMEOUT, chain, client_builder};
 
-/// How long a server may take to answer.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// After the load, a target that takes longer to report its health gets no more requests.
+const ALIVE_WITHIN: Duration = Duration::from_secs(2);
+
+/// A node, a proxy, or a node's Redis port.
+#[derive(Clone, Debug)]
+pub(crate) struct Target {
+    /// The URL without a slash at the end.
+    pub(crate) base: String,
+    /// The same without a user name and password, for reports.
+    pub(crate) name: String,
+    /// Set for a Redis port.
+    pub(crate) port: Option<Port>,
+    /// The version of Stint, if the target has reported it.
+    pub(crate) version: Option<String>,
+}
+
+impl Target {
+    fn new(url: &Url, port: Option<Port>) -> Self {
+        let mut shown = url.clone();
+        // These fail only for URLs without a host.
+        let _ = (shown.set_username(""), shown.set_password(None));
+        let [base, name] = [url, &shown].map(|url| url.as_str().trim_end_matches('/').to_owned());
+        Self { base, name, port, version: None }
+    }
+}
 
 /// The HTTP client of all users. It follows no redirects, and also trusts `--ca-file`.
 pub(crate) fn client(options: &Options) -> anyhow::Result<Client> {
@@ -50,15 +77,25 @@ pub(crate) fn key(options: &Options) -> anyhow::Result<Option<String>> {
     Ok(Some(key))
 }
 
-/// The targets' base URLs, without a slash at the end.
-pub(crate) fn bases(options: &Options) -> anyhow::Result<Vec<String>> {
-    options.targets.iter().map(|target| base(target)).collect()
+/// All targets, those with HTTP first. `key` is the password of Redis ports.
+pub(crate) fn all(options: &Options, key: Option<&str>) -> anyhow::Result<Vec<Target>> {
+    let ports = options.resp_targets.iter().map(|text| resp_target(text, key, options));
+    options.targets.iter().map(|text| http_target(text)).chain(ports).collect()
 }
 
-fn base(target: &str) -> anyhow::Result<String> {
-    let url = http_url(target, "--target")?;
-    ensure!(url.query().is_none() && url.fragment().is_none(), "--target {target} must not have a query or fragment");
-    Ok(url.as_str().trim_end_matches('/').to_owned())
+fn http_target(text: &str) -> anyhow::Result<Target> {
+    let url = http_url(text, "--target")?;
+    ensure!(url.query().is_none() && url.fragment().is_none(), "--target {text} must not have a query or fragment");
+    Ok(Target::new(&url, None))
+}
+
+fn resp_target(text: &str, key: Option<&str>, options: &Options) -> anyhow::Result<Target> {
+    // The error doesn't quote the text, which may contain a password.
+    let url = text.parse::<Url>().ok().filter(|url| matches!(url.scheme(), "redis" | "rediss") && url.has_host());
+    let url = url.context("--resp-target must be a URL such as redis://127.0.0.1:6380, or rediss://… for TLS")?;
+    let target = Target::new(&url, None);
+    let port = Port::new(&url, key, options.ca_file.as_deref());
+    Ok(Target { port: Some(port.with_context(|| format!("--resp-target {} can't be used", target.name))?), ..target })
 }
 
 /// The URLs of the metrics pages. If a URL has no path, `/metrics` is used.
@@ -103,61 +140,61 @@ fn http_url(text: &str, option: &str) -> anyhow::Result<Url> {
     Ok(url)
 }
 
-/// Checks that every target is a Stint server, and allows the requests of the scenarios.
-pub(crate) async fn check(
-    api: &Api,
-    bases: &[String],
-    scenarios: &[ScenarioName],
-    namespace: &str,
-) -> anyhow::Result<()> {
-    for base in bases {
-        let response = api.client.get(format!("{base}/health")).send().await;
-        let health = response.map_err(|error| unreachable(base, error))?;
-        let status = health.status().as_u16();
-        ensure!(matches!(status, 200 | 503), "{base} is not a Stint server: GET /health returned {status}");
-        if scenarios.iter().any(|&scenario| scenario != ScenarioName::Ids) {
-            check_create(api, base).await?;
+/// Checks that every HTTP target is a Stint server and allows the requests of the scenarios, and notes its version.
+/// Returns the scenarios to run: without a shortener, the smoke test runs only `ids`.
+pub(crate) async fn check(api: &Api, targets: &mut [Target], options: &Options) -> anyhow::Result<Vec<ScenarioName>> {
+    let mut scenarios = options.scenarios();
+    for target in targets.iter_mut().filter(|target| target.port.is_none()) {
+        target.version = check_health(api, target).await?;
+        if scenarios != [ScenarioName::Ids] && !creates_links(api, target).await? {
+            ensure!(options.smoke, "{} serves only IDs (501): add --scenario ids", target.name);
+            scenarios = vec![ScenarioName::Ids];
         }
     }
-    if scenarios.contains(&ScenarioName::Ids) {
-        create_namespace(api, &bases[0], namespace).await?;
-    }
     if scenarios.contains(&ScenarioName::Visitors) {
-        let reply = Reply::to(api.get(&bases[0], "stats")).await;
+        let reply = Reply::to(api.get(&targets[0].base, "stats")).await;
         ensure!(
             !matches!(reply, Ok(Reply { status: 401 | 403, .. })),
             "the scenario `visitors` checks the statistics, which needs an API key with the scope links:read: set \
              --key-file or STINT_KEY"
         );
     }
-    Ok(())
+    Ok(scenarios)
+}
+
+/// Checks that the target is a Stint server, and returns its version.
+async fn check_health(api: &Api, Target { base, name, .. }: &Target) -> anyhow::Result<Option<String>> {
+    let health = api.health(base).send().await.map_err(|error| unreachable(name, error))?;
+    let status = health.status().as_u16();
+    ensure!(matches!(status, 200 | 503), "{name} is not a Stint server: GET /health returned {status}");
+    let health: serde_json::Value = health.json().await.unwrap_or_default();
+    Ok(health["version"].as_str().map(str::to_owned))
 }
 
 /// Checks that this client may create links, without creating any: an invalid body must get 400 or 422, not 401 or 403.
-async fn check_create(api: &Api, base: &str) -> anyhow::Result<()> {
+/// `false` if the target serves only IDs.
+async fn creates_links(api: &Api, Target { base, name, .. }: &Target) -> anyhow::Result<bool> {
     let reply =
-        Reply::to(api.create_with_empty_body(base)).await.map_err(|fault| anyhow::anyhow!("{base}: {fault}"))?;
+        Reply::to(api.create_with_empty_body(base)).await.map_err(|fault| anyhow::anyhow!("{name}: {fault}"))?;
     match (reply.status, api.has_key()) {
-        (400 | 422, _) => Ok(()),
-        (401, true) => bail!("{base} doesn't know the API key (401): check --key-file, --key or STINT_KEY"),
-        (401, false) => bail!("{base} doesn't create links without an API key (401): set --key-file or STINT_KEY"),
-        (403, _) => bail!("the API key may not create links at {base} (403): it needs the scope links:write"),
-        (status, _) => bail!("{base} can't be used: POST /api/v1/links returned {status} ({})", reply.problem()),
+        (400 | 422, _) => Ok(true),
+        (501, _) => Ok(false),
+        (401, true) => bail!("{name} doesn't know the API key (401): check --key-file, --key or STINT_KEY"),
+        (401, false) => bail!("{name} doesn't create links without an API key (401): set --key-file or STINT_KEY"),
+        (403, _) => bail!("the API key may not create links at {name} (403): it needs the scope links:write"),
+        (status, _) => bail!("{name} can't be used: POST /api/v1/links returned {status} ({})", reply.problem()),
     }
 }
 
-/// Creates the namespace for the scenario `ids` if it doesn't exist.
-async fn create_namespace(api: &Api, base: &str, name: &str) -> anyhow::Result<()> {
-    let reply = Reply::to(api.namespace(base, name)).await.map_err(|fault| anyhow::anyhow!("{base}: {fault}"))?;
-    match reply.status {
-        200 | 201 => Ok(()),
-        401 | 403 => bail!(
-            "the scenario `ids` creates the namespace `{name}`, which needs an API key with the scope admin ({} from \
-             {base}): set --key-file or STINT_KEY",
-            reply.status
-        ),
-        status => bail!("the namespace `{name}` can't be created: {base} returned {status} ({})", reply.problem()),
-    }
+/// The indexes of the HTTP targets that are healthy now, for the checks after a load. If none is, those of all targets,
+/// so that the checks fail with the cause.
+pub(crate) async fn living(api: &Api, targets: &[Target]) -> Vec<usize> {
+    let is_healthy = async |target: &Target| {
+        Reply::to(api.health(&target.base).timeout(ALIVE_WITHIN)).await.is_ok_and(|reply| reply.status == 200)
+    };
+    let healthy = join_all(targets.iter().map(is_healthy)).await;
+    let is_any_healthy = healthy.contains(&true);
+    (0..targets.len()).filter(|&target| healthy[target] || !is_any_healthy).collect()
 }
 
 fn unreachable(base: &str, error: reqwest::Error) -> anyhow::Error {
@@ -191,11 +228,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bases_have_no_slash_at_the_end() {
-        assert_eq!(base("http://a:8080/").unwrap(), "http://a:8080");
-        assert_eq!(base("https://a/x/").unwrap(), "https://a/x");
+    fn bases_have_no_slash_at_the_end_and_names_no_password() {
+        assert_eq!(http_target("http://a:8080/").unwrap().base, "http://a:8080");
+        let target = http_target("https://me:secret@a/x/").unwrap();
+        assert_eq!((target.base.as_str(), target.name.as_str()), ("https://me:secret@a/x", "https://a/x"));
         for wrong in ["a:8080", "ftp://a", "http://", "http://a/?b", "127.0.0.1"] {
-            assert!(base(wrong).is_err(), "{wrong}");
+            assert!(http_target(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -16,7 +16,7 @@ pub(crate) fn warn(line: &str) {
 }
 
 /// Does `work`, and meanwhile shows the line that `progress` returns.
-pub(crate) async fn showing<T>(progress: impl Fn() -> String, work: impl Future<Output = T>) -> T {
+pub(crate) async fn showing<T>(mut progress: impl FnMut() -> String, work: impl Future<Output = T>) -> T {
     if !stderr().is_terminal() {
         return work.await;
     }

@@ -6,6 +6,8 @@ pub(crate) mod clicks;
 pub(crate) mod counts;
 pub(crate) mod fault;
 pub(crate) mod id_set;
+pub(crate) mod ids;
 pub(crate) mod ledger;
+pub(crate) mod limits;
 pub(crate) mod metrics;
 pub(crate) mod thresholds;

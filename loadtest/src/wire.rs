@@ -9,6 +9,35 @@ use serde::Serialize;
 
 use crate::verify::fault::{Fault, Kind};
 
+/// How long a server may take to answer.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The kinds of requests in a load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Operation {
+    Follow,
+    Create,
+    Alias,
+    Bulk,
+    Ids,
+    /// A request for IDs on the Redis port.
+    Increment,
+}
+
+impl Operation {
+    /// The method and the path, as reports name them.
+    pub(crate) const fn name(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Follow => ("GET", "/{code}"),
+            Self::Create => ("POST", "/api/v1/links"),
+            Self::Alias => ("POST", "/api/v1/links (alias)"),
+            Self::Bulk => ("POST", "/api/v1/links/bulk"),
+            Self::Ids => ("POST", "/api/v1/ids"),
+            Self::Increment => ("INCR", "on the Redis port"),
+        }
+    }
+}
+
 /// A request to create one link.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct CreateRequest<'a> {
@@ -46,6 +75,7 @@ pub(crate) enum IdForm {
 }
 
 impl IdForm {
+    /// All formats. Ranges come last, because some namespaces have none.
     pub(crate) const ALL: [Self; 4] = [Self::Number, Self::Text, Self::Base62, Self::Ranges];
 
     const fn as_str(self) -> &'static str {
@@ -105,8 +135,8 @@ impl Api {
     }
 
     /// `POST /api/v1/namespaces`
-    pub(crate) fn namespace(&self, base: &str, name: &str) -> RequestBuilder {
-        self.post(base, "namespaces").json(&serde_json::json!({ "name": name }))
+    pub(crate) fn namespace(&self, base: &str, name: &str, ordered: bool) -> RequestBuilder {
+        self.post(base, "namespaces").json(&serde_json::json!({ "name": name, "ordered": ordered }))
     }
 
     /// `POST /api/v1/ids`
@@ -118,6 +148,16 @@ impl Api {
     /// `GET /api/v1/{path}`
     pub(crate) fn get(&self, base: &str, path: &str) -> RequestBuilder {
         self.with_key(self.client.get(format!("{base}/api/v1/{path}")))
+    }
+
+    /// `DELETE /api/v1/{path}`
+    pub(crate) fn delete(&self, base: &str, path: &str) -> RequestBuilder {
+        self.with_key(self.client.delete(format!("{base}/api/v1/{path}")))
+    }
+
+    /// `GET /health`
+    pub(crate) fn health(&self, base: &str) -> RequestBuilder {
+        self.client.get(format!("{base}/health"))
     }
 
     fn post(&self, base: &str, path: &str) -> RequestBuilder {

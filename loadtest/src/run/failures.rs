@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use serde::Serialize;
 
-use crate::verify::fault::Fault;
+use crate::verify::fault::{Fault, Kind};
 
 /// How many requests of each cause are printed.
 const PRINTED: u64 = 3;
@@ -21,15 +21,27 @@ pub struct Failure {
 }
 
 /// All failed requests of a run.
-#[derive(Debug, Default)]
-pub(super) struct Failures(Vec<Failure>);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Failures {
+    pub(crate) count: u64,
+    /// The failures that `--max-failed` can't allow.
+    pub(crate) wrong: u64,
+    /// The answers with a code or ID that was issued before.
+    pub(crate) duplicates: u64,
+    pub(crate) out_of_order: u64,
+    causes: Vec<Failure>,
+}
 
 impl Failures {
     /// Notes a failure of `request`, which is a method and a URL. Returns whether it should be printed.
     pub(super) fn note(&mut self, request: &str, fault: &Fault) -> bool {
+        self.count += 1;
+        self.wrong += u64::from(!fault.is_excusable());
+        self.duplicates += u64::from(fault.kind == Kind::Duplicate);
+        self.out_of_order += u64::from(fault.kind == Kind::OutOfOrder);
         let cause = format!("{}: {}", request.split(' ').next().unwrap_or_default(), fault.kind);
-        let Some(known) = self.0.iter_mut().find(|known| known.cause == cause) else {
-            self.0.push(Failure { cause, count: 1, example: fault.detail.clone() });
+        let Some(known) = self.causes.iter_mut().find(|known| known.cause == cause) else {
+            self.causes.push(Failure { cause, count: 1, example: fault.detail.clone() });
             return true;
         };
         known.count += 1;
@@ -37,8 +49,8 @@ impl Failures {
     }
 
     /// The failures, grouped by cause, with the most frequent cause first.
-    pub(super) fn by_cause(&self) -> Vec<Failure> {
-        let mut all = self.0.clone();
+    pub(crate) fn by_cause(&self) -> Vec<Failure> {
+        let mut all = self.causes.clone();
         all.sort_by_key(|failure| Reverse(failure.count));
         all
     }

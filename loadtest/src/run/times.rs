@@ -1,133 +1,192 @@
-//! Response times of a run, as histograms with three significant digits, in microseconds.
+//! The response times of a run: in all, for each target, for each kind of request, and over time.
+//!
+//! A request belongs to the moment when it was due, not to that of its answer. So a stall appears where it began.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hdrhistogram::Histogram;
-use tokio::time::Instant;
+use super::disturbances::{Disturbance, Disturbances};
+use super::tally::{Ending, Endings, Latencies, Tally};
+use crate::numbers::as_f64;
+use crate::wire::Operation;
 
-/// The histograms' upper bound, in microseconds. Longer response times are clamped to it.
-const LONGEST_US: u64 = 600_000_000;
+/// A timeline has about this many rows at most. In runs of more than an hour, each has several seconds.
+const MOST_ROWS: u64 = 3_600;
 
-/// Response times of a run.
-#[derive(Clone, Debug)]
-pub(crate) struct Times {
-    /// All requests.
-    pub(crate) all: Histogram<u64>,
-    /// Requests in the first tenth of the run.
-    pub(crate) first_tenth: Histogram<u64>,
-    /// Requests in the last tenth.
-    pub(crate) last_tenth: Histogram<u64>,
-    /// The statistics of each completed second of the run.
-    pub(crate) seconds: Vec<Second>,
-    /// The current second, and its response times.
-    second: Second,
-    of_second: Histogram<u64>,
-    planned: Duration,
-    began: Option<Instant>,
-    last: Option<Instant>,
+/// A request that was sent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sample {
+    pub(crate) target: usize,
+    pub(crate) operation: Operation,
+    /// When the request was due, since the start of the load. Without a schedule, that is when it was sent.
+    pub(crate) due: Duration,
+    /// How long the request waited to be sent.
+    pub(crate) waited: Duration,
+    /// The time from sending until the response headers arrived, or until the request failed without them.
+    pub(crate) service: Duration,
+    /// Whether no user was free when the request was due.
+    pub(crate) was_overdue: bool,
+    pub(crate) is_correct: bool,
 }
 
-/// The requests that ended in one second.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Second {
-    pub(crate) requests: u32,
-    pub(crate) failed: u32,
-    pub(crate) p50: Duration,
-    pub(crate) p99: Duration,
+/// The response times of a run.
+#[derive(Clone, Debug)]
+pub(crate) struct Times {
+    pub(crate) all: Tally,
+    /// The times from sending.
+    pub(crate) service: Latencies,
+    /// The requests that were due in the first and in the last tenth of the run.
+    pub(crate) tenths: [Latencies; 2],
+    pub(crate) by_target: Vec<Tally>,
+    pub(crate) by_operation: BTreeMap<Operation, Tally>,
+    /// The requests that were due in each period of `row_seconds`.
+    pub(crate) timeline: Vec<Tally>,
+    pub(crate) row_seconds: u64,
+    /// A correct answer that takes longer counts as late.
+    pub(crate) late: Duration,
+    /// The requests that were due while no user was free.
+    pub(crate) overdue: u64,
+    /// The time from the start of the load to the end of the last request.
+    pub(crate) elapsed: Duration,
+    /// For each target and kind of request: the number of correct answers, and the fastest of them.
+    fastest: BTreeMap<(usize, Operation), (u64, Duration)>,
+    disturbances: Disturbances,
+    planned: Duration,
 }
 
 impl Times {
     /// Empty histograms for a run of the `planned` duration.
-    pub(crate) fn new(planned: Duration) -> Self {
+    pub(crate) fn new(planned: Duration, targets: usize, late: Duration) -> Self {
         Self {
-            all: histogram(),
-            first_tenth: histogram(),
-            last_tenth: histogram(),
-            seconds: Vec::new(),
-            second: Second::default(),
-            of_second: histogram(),
+            all: Tally::new(Latencies::exact()),
+            service: Latencies::exact(),
+            tenths: [Latencies::exact(), Latencies::exact()],
+            by_target: vec![Tally::new(Latencies::exact()); targets],
+            by_operation: BTreeMap::new(),
+            timeline: Vec::new(),
+            row_seconds: planned.as_secs().div_ceil(MOST_ROWS).max(1),
+            late,
+            overdue: 0,
+            elapsed: Duration::ZERO,
+            fastest: BTreeMap::new(),
+            disturbances: Disturbances::default(),
             planned,
-            began: None,
-            last: None,
         }
     }
 
-    /// Called when a user begins. Only the first call has an effect.
-    pub(crate) fn begin(&mut self) {
-        self.began.get_or_insert_with(Instant::now);
-    }
-
-    /// Records a request that ends now, and its response time if it was answered.
-    pub(crate) fn record(&mut self, took: Option<Duration>) {
-        let now = Instant::now();
-        self.last = Some(now);
-        let elapsed = self.elapsed();
-        while (self.seconds.len() as u64) < elapsed.as_secs() {
-            let [p50, p99] = [0.5, 0.99].map(|share| percentile(&self.of_second, share));
-            self.seconds.push(Second { p50, p99, ..std::mem::take(&mut self.second) });
-            self.of_second.reset();
-        }
-        self.second.requests += 1;
-        let Some(took) = took else { return };
-        let microseconds = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        self.all.saturating_record(microseconds);
-        self.of_second.saturating_record(microseconds);
-        if elapsed < self.planned / 10 {
-            self.first_tenth.saturating_record(microseconds);
-        } else if elapsed >= self.planned * 9 / 10 {
-            self.last_tenth.saturating_record(microseconds);
+    pub(crate) fn record(&mut self, sample: &Sample) {
+        let latency = sample.waited + sample.service;
+        let ending = if sample.is_correct { Ending::Correct } else { Ending::Failed };
+        let endings = Endings::of(ending, latency > self.late, 1);
+        self.record_endings(sample.target, sample.due, latency, endings);
+        let tally = self.by_operation.entry(sample.operation).or_insert_with(|| Tally::new(Latencies::exact()));
+        tally.record(endings, latency);
+        self.service.record(sample.service, 1);
+        self.overdue += u64::from(sample.was_overdue);
+        self.elapsed = self.elapsed.max(sample.due + latency);
+        if sample.is_correct {
+            let (count, fastest) = self.fastest.entry((sample.target, sample.operation)).or_insert((0, Duration::MAX));
+            *count += 1;
+            *fastest = sample.service.min(*fastest);
         }
     }
 
-    /// Records that a request has failed, if the load has begun.
-    pub(crate) fn record_failure(&mut self) {
-        self.second.failed += u32::from(self.began.is_some());
+    /// Records `count` requests that were never sent. At the end of the run, they had waited for `age`.
+    pub(crate) fn record_unsent(&mut self, target: usize, due: Duration, age: Duration, count: u64) {
+        self.record_endings(target, due, age, Endings::of(Ending::Unsent, true, count));
+        self.overdue += count;
     }
 
-    /// The time from the start of the first request to the end of the last.
-    pub(crate) fn elapsed(&self) -> Duration {
-        self.began.zip(self.last).map(|(began, last)| last - began).unwrap_or_default()
+    fn record_endings(&mut self, target: usize, due: Duration, latency: Duration, endings: Endings) {
+        let row = usize::try_from(due.as_secs() / self.row_seconds).unwrap_or_default();
+        if self.timeline.len() <= row {
+            self.timeline.resize_with(row + 1, || Tally::new(Latencies::coarse()));
+        }
+        for tally in [&mut self.all, &mut self.by_target[target], &mut self.timeline[row]] {
+            tally.record(endings, latency);
+        }
+        let count = endings.sent() + endings.unsent;
+        if due < self.planned / 10 {
+            self.tenths[0].record(latency, count);
+        } else if due >= self.planned * 9 / 10 {
+            self.tenths[1].record(latency, count);
+        }
+        if endings.disturbed() > 0 {
+            self.disturbances.record(target, due, latency, endings);
+        }
     }
-}
 
-/// The time within which this share of the requests (0 to 1) was answered; zero if there were none.
-pub(crate) fn percentile(times: &Histogram<u64>, share: f64) -> Duration {
-    Duration::from_micros(times.value_at_quantile(share))
-}
+    pub(crate) fn disturbances(&self) -> Vec<Disturbance> {
+        self.disturbances.largest()
+    }
 
-fn histogram() -> Histogram<u64> {
-    Histogram::new_with_bounds(1, LONGEST_US, 3).expect("the bounds and digits are valid")
+    /// The mean response time if each request were as fast as the fastest of its kind, for the slowest target.
+    pub(crate) fn unloaded(&self) -> Duration {
+        let mut sums = vec![Duration::ZERO; self.by_target.len()];
+        for (&(target, _), &(count, fastest)) in &self.fastest {
+            sums[target] += fastest.mul_f64(as_f64(count) / as_f64(self.by_target[target].endings.correct));
+        }
+        sums.into_iter().max().unwrap_or_default()
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn the_first_and_the_last_tenth_are_kept_apart() {
-        let mut times = Times::new(Duration::from_secs(100));
-        times.begin();
-        for second in 0..100_u64 {
-            times.record(Some(Duration::from_millis(second + 1)));
-            tokio::time::advance(Duration::from_secs(1)).await;
+    const fn ms(milliseconds: u64) -> Duration {
+        Duration::from_millis(milliseconds)
+    }
+
+    const SAMPLE: Sample = Sample {
+        target: 0,
+        operation: Operation::Follow,
+        due: ms(0),
+        waited: ms(0),
+        service: ms(1),
+        was_overdue: false,
+        is_correct: true,
+    };
+
+    #[test]
+    fn the_first_and_the_last_tenth_are_kept_apart() {
+        let mut times = Times::new(ms(100_000), 1, ms(100));
+        for second in 0..100 {
+            times.record(&Sample { due: ms(second * 1_000), service: ms(second + 1), ..SAMPLE });
         }
-        assert_eq!((times.all.len(), times.first_tenth.len(), times.last_tenth.len()), (100, 10, 10));
-        assert_eq!(times.elapsed(), Duration::from_secs(99));
-        let near = |time: Duration, ms: u64| assert!(time.as_millis().abs_diff(ms.into()) <= 1, "{time:?}");
-        near(percentile(&times.all, 0.5), 50);
-        near(percentile(&times.first_tenth, 0.99), 10);
-        near(percentile(&times.last_tenth, 0.99), 100);
-        times.record(None);
-        assert_eq!(
-            (times.all.len(), times.elapsed()),
-            (100, Duration::from_secs(100)),
-            "no response time, but a later end"
-        );
+        assert_eq!((times.all.endings.sent(), times.timeline.len(), times.elapsed), (100, 100, ms(99_100)));
+        let [first, last] = times.tenths.each_ref().map(|tenth| tenth.percentile(0.99).as_millis());
+        assert_eq!((times.all.latencies.percentile(0.5).as_millis(), first, last), (50, 10, 100));
     }
 
     #[test]
-    fn a_run_without_requests_has_times_of_zero() {
-        let times = Times::new(Duration::from_secs(1));
-        assert_eq!((percentile(&times.all, 0.99), times.elapsed()), (Duration::ZERO, Duration::ZERO));
+    fn waiting_and_unsent_requests_count_in_the_second_in_which_they_were_due() {
+        let mut times = Times::new(ms(10_000), 2, ms(100));
+        times.record(&Sample { due: ms(1_500), waited: ms(2_000), ..SAMPLE });
+        times.record(&Sample { due: ms(1_600), service: ms(30_000), is_correct: false, ..SAMPLE });
+        times.record_unsent(1, ms(2_000), ms(8_000), 7);
+        assert_eq!(times.timeline[1].endings, Endings { correct: 1, late: 1, failed: 1, unsent: 0 });
+        assert_eq!((times.timeline[2].endings.unsent, times.by_target[1].endings.unsent), (7, 7));
+        let seconds = [0.0, 0.5, 1.0].map(|share| times.all.latencies.percentile(share).as_secs());
+        assert_eq!((seconds, times.service.percentile(0.5).as_millis()), ([2, 8, 30], 1));
+    }
+
+    #[test]
+    fn the_time_without_load_weighs_each_kind_of_request() {
+        let mut times = Times::new(ms(1_000), 2, ms(100));
+        for service in [1, 50, 50] {
+            times.record(&Sample { service: ms(service), ..SAMPLE });
+        }
+        times.record(&Sample { operation: Operation::Bulk, service: ms(37), ..SAMPLE });
+        times.record(&Sample { target: 1, service: ms(2), ..SAMPLE });
+        assert_eq!(times.unloaded(), ms(10));
+    }
+
+    #[test]
+    fn a_run_of_a_day_has_as_many_rows_as_one_of_an_hour() {
+        let mut times = Times::new(Duration::from_hours(24), 1, ms(100));
+        assert_eq!((times.all.latencies.percentile(0.99), times.elapsed), (Duration::ZERO, Duration::ZERO));
+        times.record(&Sample { due: Duration::from_secs(24 * 3_600 - 1), ..SAMPLE });
+        assert_eq!(times.timeline.len(), 3_600);
     }
 }

@@ -1,11 +1,9 @@
 //! Creates many links per request, alternately as JSON and as NDJSON. One row repeats another, and two of the links are
 //! followed.
 
-use std::sync::Arc;
+use goose::goose::GooseUser;
 
-use goose::goose::{GooseUser, TransactionResult};
-
-use super::exchange::{Call, exchange};
+use super::exchange::{Call, Step, exchange};
 use super::follow;
 use super::user::session;
 use crate::run::Run;
@@ -13,31 +11,29 @@ use crate::verify::answer::{Link, Row};
 use crate::verify::counts::Count;
 use crate::verify::fault::{Fault, Kind};
 use crate::verify::ledger::Outcome;
-use crate::wire::{BulkForm, CreateRequest};
+use crate::wire::{BulkForm, CreateRequest, Operation};
 
 /// Creates the configured number of links with one request. The last row has the same URL as the first.
-pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
+pub(super) async fn create(run: &Run, user: &mut GooseUser) -> Step {
     let session = session(user);
-    session.iteration += 1;
     let target = session.target;
     let form = if session.iteration.is_multiple_of(2) { BulkForm::Json } else { BulkForm::Ndjson };
-    let mut urls: Vec<String> = (1..run.options.bulk_rows).map(|_| run.new_url()).collect();
+    let mut urls: Vec<String> = (1..run.plan.options.bulk_rows).map(|_| run.records.new_url()).collect();
     urls.push(urls[0].clone());
 
     let rows: Vec<_> = urls.iter().map(|url| CreateRequest { url, alias: None, reuse: None, tags: &[] }).collect();
-    let request = run.api.bulk(&run.targets[target], &rows, form);
-    let count = u64::from(run.options.bulk_rows);
+    let request = run.plan.api.bulk(run.base(target), &rows, form);
+    let count = u64::from(run.plan.options.bulk_rows);
     let possible_counts = [(Count::Created, count), (Count::Reused, count)];
     let created = {
         // The semaphore is never closed.
         let _slot = run.bulk_slots[target].acquire().await;
-        let call = Call::post("/api/v1/links/bulk", request, &possible_counts);
-        exchange(&run, user, call, |reply| one_of_two_is_new(run.note_bulk(&urls, form, reply)?)).await?
+        let call = Call { operation: Operation::Bulk, target, request, possible_counts: &possible_counts };
+        exchange(run, user, call, |reply| one_of_two_is_new(run.note_bulk(&urls, form, reply)?)).await?
     };
     // Follow the links of the last two rows, through another server.
     for (row, url) in created.iter().zip(&urls).rev().take(2) {
-        let link = Link { code: row.code.clone(), url: url.clone() };
-        follow::send(&run, user, run.next_target(target), &link).await?;
+        follow::elsewhere(run, user, Link { code: row.code.clone(), url: url.clone() }).await?;
     }
     Ok(())
 }

@@ -1,68 +1,139 @@
-//! One request of a user: goose sends and times it, the answer is checked, and a failure is recorded.
+//! One request of a user: it is sent in its slot and timed, the answer is checked, and a failure is recorded.
 
 use std::time::Duration;
 
 use goose::goose::{GooseMethod, GooseRequest, GooseUser, TransactionError};
 use reqwest::RequestBuilder;
+use tokio::time::Instant;
 
-use crate::run::Run;
+use super::user::session;
+use crate::pace::Slot;
+use crate::resp::Port;
+use crate::run::{Run, Sample};
 use crate::verify::counts::Count;
 use crate::verify::fault::{Fault, Kind};
-use crate::wire::Reply;
+use crate::wire::{Operation, Reply};
 
 /// How long a user waits after a request without an answer, so that an unreachable server isn't called ten thousand
-/// times a second.
+/// times a second. A schedule needs no such pause.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A request, and how to report it.
+/// Why a user doesn't finish its step.
+#[derive(Debug)]
+pub(super) enum Halt {
+    /// A request has failed. The error is only for goose: the failure was already reported.
+    Failed(Box<TransactionError>),
+    /// There is nothing left to send.
+    Over,
+}
+
+impl From<Box<TransactionError>> for Halt {
+    fn from(error: Box<TransactionError>) -> Self {
+        Self::Failed(error)
+    }
+}
+
+pub(super) type Step<T = ()> = Result<T, Halt>;
+
+/// An HTTP request, and how to report it.
 pub(super) struct Call<'a> {
-    /// The request's name in reports.
-    pub(super) name: &'static str,
-    pub(super) method: GooseMethod,
+    pub(super) operation: Operation,
+    /// The index of the target that gets the request.
+    pub(super) target: usize,
     pub(super) request: RequestBuilder,
-    /// The status that counts as success for goose, if it isn't 2xx.
-    pub(super) status: Option<u16>,
     /// What the request may have added to the servers' metrics if its response is lost.
     pub(super) possible_counts: &'a [(Count, u64)],
 }
 
-impl<'a> Call<'a> {
-    /// A POST that must be answered with 2xx.
-    pub(super) const fn post(name: &'static str, request: RequestBuilder, possible_counts: &'a [(Count, u64)]) -> Self {
-        Self { name, method: GooseMethod::Post, request, status: None, possible_counts }
-    }
-}
-
-/// Sends a request and checks its answer. The returned error is only for goose: the failure was already reported.
+/// Sends an HTTP request through goose, and checks its answer.
 pub(super) async fn exchange<T>(
     run: &Run,
     user: &mut GooseUser,
     call: Call<'_>,
     check: impl FnOnce(&Reply) -> Result<T, Fault>,
-) -> Result<T, Box<TransactionError>> {
-    let builder = GooseRequest::builder().method(call.method).path(call.name).name(call.name);
-    let mut builder = builder.set_request_builder(call.request);
-    if let Some(status) = call.status {
-        builder = builder.expect_status_code(status);
-    }
+) -> Step<T> {
+    let (_, path) = call.operation.name();
+    let builder = GooseRequest::builder().path(path).name(path).set_request_builder(call.request);
+    let builder = match call.operation {
+        Operation::Follow => builder.method(GooseMethod::Get).expect_status_code(run.plan.options.redirect_status),
+        _ => builder.method(GooseMethod::Post),
+    };
+    let sending = Sending::begin(run, user, call.target, call.operation).await?;
     let goose = user.request(builder.build()).await?;
     let mut metric = goose.request;
-    let took = goose.response.is_ok().then(|| Duration::from_micros(metric.response_time_micros()));
-    run.note_request(took);
     let reply = Reply::read(goose.response).await;
-    let fault = match reply.and_then(|reply| check(&reply)) {
+    let service =
+        if reply.is_ok() { Duration::from_micros(metric.response_time_micros()) } else { sending.sent.elapsed() };
+    let checked = reply.and_then(|reply| check(&reply));
+    sending.end(run, service, checked.is_ok());
+    let fault = match checked {
         Ok(checked) => {
             user.set_success(&mut metric)?;
             return Ok(checked);
         }
         Err(fault) => fault,
     };
-    let what = format!("{} {}", metric.raw.method_label(), metric.raw.url);
-    run.note_failure(&what, &fault, call.possible_counts);
-    if fault.kind == Kind::NoAnswer {
-        tokio::time::sleep(PAUSE).await;
-    }
+    fail(run, &format!("{} {}", metric.raw.method_label(), metric.raw.url), &fault, call.possible_counts).await;
     // Only the kind of the fault, because goose groups failures by their text.
     user.set_failure(&fault.kind.to_string(), &mut metric, None, None)?;
-    Err(Box::new(TransactionError::RequestFailed { raw_request: Box::new(metric) }))
+    Err(Halt::Failed(Box::new(TransactionError::RequestFailed { raw_request: Box::new(metric) })))
+}
+
+/// Draws `count` IDs on the Redis port of this user's target, and checks the last one, which is the answer.
+pub(super) async fn increment(
+    run: &Run,
+    user: &mut GooseUser,
+    port: &Port,
+    count: u64,
+    check: impl FnOnce(u64) -> Result<(), Fault>,
+) -> Step {
+    let target = session(user).target;
+    let sending = Sending::begin(run, user, target, Operation::Increment).await?;
+    let answer = session(user).connection.increment(port, run.plan.options.namespace(), count).await;
+    let service = sending.sent.elapsed();
+    let fault = answer.and_then(check).err();
+    sending.end(run, service, fault.is_none());
+    let (method, name) = Operation::Increment.name();
+    if let Some(fault) = &fault {
+        fail(run, &format!("{method} {}", run.plan.targets[target].name), fault, &[(Count::Ids, count)]).await;
+    }
+    let error = fault.map(|fault| fault.kind.to_string());
+    Ok(user.record_custom_request_duration(method, name, service, error.is_none(), None, error.as_deref()).await?)
+}
+
+async fn fail(run: &Run, request: &str, fault: &Fault, possible_counts: &[(Count, u64)]) {
+    run.note_failure(request, fault, possible_counts);
+    if fault.kind == Kind::NoAnswer && !run.pacer.is_steady() {
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// A request in flight.
+struct Sending {
+    target: usize,
+    operation: Operation,
+    slot: Slot,
+    sent: Instant,
+}
+
+impl Sending {
+    /// Uses up the user's slot. If the user has none, it waits for the next.
+    async fn begin(run: &Run, user: &mut GooseUser, target: usize, operation: Operation) -> Step<Self> {
+        let slot = session(user).wait_for_slot(run).await?;
+        session(user).slot = None;
+        Ok(Self { target, operation, slot, sent: Instant::now() })
+    }
+
+    fn end(self, run: &Run, service: Duration, is_correct: bool) {
+        let Self { target, operation, slot, sent } = self;
+        let (due, timed_from) = match slot {
+            Slot::Now => (sent, sent),
+            Slot::Awaited { due, woke } => (due, woke),
+            Slot::Overdue { due } => (due, due),
+        };
+        let due = due - run.pacer.began();
+        let was_overdue = matches!(slot, Slot::Overdue { .. });
+        let sample = Sample { target, operation, due, waited: sent - timed_from, service, was_overdue, is_correct };
+        run.times.lock().record(&sample);
+    }
 }

@@ -1,27 +1,42 @@
-//! Draws IDs of one namespace, in small and large batches and in every format. No ID may appear twice in the whole run.
+//! Draws IDs of one namespace: over HTTP in small and large batches and in every format that the namespace offers, and
+//! on the Redis port with `INCR`.
 
-use std::sync::Arc;
-
-use goose::goose::{GooseUser, TransactionResult};
+use goose::goose::GooseUser;
 use rand::Rng;
 
-use super::exchange::{Call, exchange};
+use super::exchange::{Call, Step, exchange, increment};
 use super::user::session;
 use crate::run::Run;
+use crate::verify::answer;
 use crate::verify::counts::Count;
-use crate::wire::IdForm;
+use crate::verify::ids::IdKind;
+use crate::wire::{IdForm, Operation, Reply};
 
-/// The most IDs in one request.
+/// The most IDs in one request, unless `--count` says how many.
 const MOST: u64 = 500;
 
-/// Requests IDs, alternating between a single ID and a random number of up to [`MOST`].
-pub(super) async fn draw(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
+/// The same for periodic and scrambled namespaces, which have few IDs.
+const MOST_OF_FEW: u64 = 5;
+
+/// Requests IDs. Over HTTP, requests alternate between a single ID and a random number.
+pub(super) async fn draw(run: &Run, user: &mut GooseUser) -> Step {
+    let (options, ids) = (&run.plan.options, &run.records.ids);
     let session = session(user);
-    session.iteration += 1;
-    let form = IdForm::ALL[usize::try_from(session.iteration / 2 % 4).unwrap_or_default()];
-    let count = if session.iteration.is_multiple_of(2) { 1 } else { session.rng.random_range(2..=MOST) };
-    let request = run.api.draw(&run.targets[session.target], &run.options.namespace, count, form);
-    let possible_counts = [(Count::Ids, count)];
-    let call = Call::post("/api/v1/ids", request, &possible_counts);
-    exchange(&run, user, call, |reply| run.note_ids(count, form, reply)).await
+    let target = session.target;
+    // The user has its slot, so the request is sent right after this.
+    let floor = ids.floor();
+    if let Some(port) = &run.plan.targets[target].port {
+        let count = options.count.unwrap_or(1);
+        return increment(run, user, port, count, |last| run.note_ids(&[answer::incremented(count, last)?], floor))
+            .await;
+    }
+    let forms = IdForm::ALL.len() - usize::from(!ids.rules.has_ranges());
+    let form = IdForm::ALL[usize::try_from(session.iteration / 2).unwrap_or_default() % forms];
+    let most = if ids.rules.kind == IdKind::Counter { MOST } else { MOST_OF_FEW };
+    let varying = || if session.iteration.is_multiple_of(2) { 1 } else { session.rng.random_range(2..=most) };
+    let count = options.count.unwrap_or_else(varying);
+    let request = run.plan.api.draw(run.base(target), options.namespace(), count, form);
+    let call = Call { operation: Operation::Ids, target, request, possible_counts: &[(Count::Ids, count)] };
+    let check = |reply: &Reply| run.note_ids(&answer::drawn(count, form, ids.rules.stride, reply)?, floor);
+    exchange(run, user, call, check).await
 }

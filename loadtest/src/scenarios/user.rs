@@ -7,42 +7,63 @@ use goose::goose::{GooseUser, TransactionResult};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
+use super::exchange::{Halt, Step};
+use crate::pace::Slot;
+use crate::resp::Connection;
 use crate::run::Run;
-use crate::verify::answer::Link;
 
 /// How long users wait before their first request. goose resets its metrics after the last user has started, and would
 /// omit earlier requests from its report.
 const SETTLE: Duration = Duration::from_millis(300);
 
-/// If some users never start, for example because the run was interrupted, the others don't wait any longer than this.
+/// If some users never start, the others don't wait any longer than this.
 const LATEST_START: Duration = Duration::from_secs(30);
+
+/// Each user's count of iterations begins this much higher than the previous user's. So rare requests, such as the
+/// creates of `mixed`, are spread evenly over the run.
+const STAGGER: u64 = 37;
 
 /// What a user remembers between its requests.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
-    /// The index of this user's server in `Run::targets`.
+    /// The index of this user's server in the plan's `targets`.
     pub(super) target: usize,
     /// Counts this user's iterations. Scenarios use it to vary their requests.
     pub(super) iteration: u64,
     pub(super) rng: SmallRng,
-    /// The last URL that this user shortened, and the resulting link.
-    pub(super) last: Option<(String, Link)>,
-    /// A new link, to be followed next.
-    pub(super) fresh: Option<Link>,
+    /// The slot for this user's next request, if it has waited for one.
+    pub(super) slot: Option<Slot>,
+    /// The last URL that this user shortened.
+    pub(super) last_url: Option<String>,
     /// Whether this user has run out of lines in the scenario `urls`.
     pub(super) finished: bool,
+    pub(super) connection: Connection,
+}
+
+impl Session {
+    /// Waits until this user may send a request. The user keeps the slot until it does.
+    pub(super) async fn wait_for_slot(&mut self, run: &Run) -> Step<Slot> {
+        if self.slot.is_none() {
+            self.slot = run.pacer.slot(self.target).await;
+        }
+        self.slot.ok_or(Halt::Over)
+    }
 }
 
 /// Starts a user: chooses its server, and waits until all users can begin.
 pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
-    user.client = run.api.client.clone();
+    user.client = run.plan.api.client.clone();
     let number = run.next_user();
-    // The users are spread over the targets, and begin with different kinds of requests.
-    let (target, iteration) = (number % run.targets.len(), u64::try_from(number).unwrap_or_default());
-    let rng = SmallRng::from_os_rng();
-    user.set_session_data(Session { target, iteration, rng, last: None, fresh: None, finished: false });
-    // After the timeout, this user begins without waiting for the other users.
-    let _ = tokio::time::timeout(LATEST_START, run.start.wait()).await;
+    user.set_session_data(Session {
+        target: number % run.plan.targets.len(),
+        iteration: number as u64 * STAGGER,
+        rng: SmallRng::from_os_rng(),
+        slot: None,
+        last_url: None,
+        finished: false,
+        connection: Connection::default(),
+    });
+    run.plan.interruption.cancels(tokio::time::timeout(LATEST_START, run.start.wait())).await;
     tokio::time::sleep(SETTLE).await;
     run.begin();
     Ok(())

@@ -1,27 +1,26 @@
 //! Follows links with realistic browsers, referrers and addresses, which cost the servers more to count than bare
 //! requests. Afterwards, each link's statistics must match its redirects exactly.
 
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use goose::goose::{GooseUser, TransactionError, TransactionResult};
+use goose::goose::GooseUser;
 use rand::Rng;
 use reqwest::RequestBuilder;
 use reqwest::header::{ACCEPT_LANGUAGE, REFERER, USER_AGENT};
 use tokio::time::{Instant, sleep};
 
-use super::exchange::exchange;
-use super::follow::call;
+use super::exchange::{Halt, Step, exchange};
+use super::follow;
 use super::user::session;
 use crate::run::Run;
+use crate::targets;
 use crate::verify::answer;
 use crate::verify::clicks::{ClickCheck, LinkClicks};
 use crate::verify::fault::Fault;
 use crate::wire::Reply;
 
-/// Each link has one of this many tags.
-pub(crate) const TAGS: usize = 50;
 const BROWSERS: [&str; 4] = [
     "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Safari/537.36",
     "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Mobile Safari/537.36",
@@ -35,20 +34,18 @@ const ADDRESSES: u16 = 65_000;
 const READS_AT_A_TIME: usize = 8;
 
 /// Follows a link as one of many visitors.
-pub(super) async fn visit(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
+pub(super) async fn visit(run: &Run, user: &mut GooseUser) -> Step {
     let session = session(user);
-    let Some(link) = run.popular_link(&mut session.rng) else { return Ok(()) };
-    let request = as_visitor(run.api.follow(&run.targets[session.target], &link.code), &mut session.rng);
+    let target = session.target;
+    let link = run.records.popular_link(&mut session.rng).ok_or(Halt::Over)?;
+    let request = as_visitor(follow::request(run, target, link), &mut session.rng);
     let mut status = None;
     let check = |reply: &Reply| {
         status = Some(reply.status);
         run.note_redirect(link, reply)
     };
-    let result = exchange(&run, user, call(&run, request), check).await;
-    // At the end of a run with a limited rate, goose cancels the requests that weren't sent yet.
-    if !result.as_ref().is_err_and(|error| matches!(**error, TransactionError::RequestCanceled { .. })) {
-        run.clicks.lock().entry(link.code.clone()).or_default().note(status);
-    }
+    let result = exchange(run, user, follow::call(target, request), check).await;
+    run.records.clicks.lock().entry(link.code.clone()).or_default().note(status);
     result
 }
 
@@ -68,32 +65,35 @@ fn popular(n: u32, rng: &mut impl Rng) -> usize {
     f64::from(n + 1).powf(rng.random()).min(n.into()) as usize - 1
 }
 
-/// Reads the statistics of each link that was followed, until they have its clicks or the time is over. `None` if
-/// the run is interrupted.
-pub(crate) async fn check_clicks(run: &Run) -> Option<ClickCheck> {
-    let ended = Instant::now();
+/// Reads the statistics of each link that was followed, until they have its clicks or the time is over. The result
+/// counts only the clicks of this run, without those of earlier steps.
+pub(crate) async fn check_clicks(run: &Run) -> ClickCheck {
+    let is_over = {
+        let ended = Instant::now();
+        move || ended.elapsed() >= run.plan.options.clicks_within
+    };
     let mut check = ClickCheck::default();
-    let mut waiting: Vec<(String, LinkClicks)> = std::mem::take(&mut *run.clicks.lock()).into_iter().collect();
+    let mut waiting: Vec<(String, LinkClicks)> = run.records.clicks.lock().clone().into_iter().collect();
     while !waiting.is_empty() {
         sleep(Duration::from_millis(500)).await;
-        let is_last = ended.elapsed() >= run.options.clicks_within;
-        let reads = std::mem::take(&mut waiting).into_iter().map(async |link| (counted(run, &link.0).await, link));
+        let is_last = is_over();
+        let base = run.base(targets::living(&run.plan.api, &run.plan.targets).await[0]);
+        let links = std::mem::take(&mut waiting).into_iter();
+        let reads = links.map(async |link| (counted(run, base, &link.0).await, link));
         let mut answers = stream::iter(reads).buffer_unordered(READS_AT_A_TIME);
         while let Some((counted, (code, sent))) = answers.next().await {
             match counted {
-                _ if goose::is_killswitch_triggered() => return None,
                 Ok(counted) if is_last || counted >= sent.redirects => check.compare(&code, sent, counted),
-                Err(fault) if ended.elapsed() >= run.options.clicks_within => {
-                    return Some(ClickCheck { unreadable: Some(fault), ..check });
-                }
+                Err(fault) if is_over() => return ClickCheck { unreadable: Some(fault), ..check },
                 _ => waiting.push((code, sent)),
             }
         }
     }
-    Some(check)
+    let before = run.records.clicks_counted.swap(check.counted, Ordering::Relaxed);
+    ClickCheck { counted: check.counted.saturating_sub(before), ..check }
 }
 
-async fn counted(run: &Run, code: &str) -> Result<u64, Fault> {
+async fn counted(run: &Run, base: &str, code: &str) -> Result<u64, Fault> {
     let path = format!("links/{code}/stats");
-    answer::clicks(&Reply::within_limits(|| run.api.get(&run.targets[0], &path)).await?)
+    answer::clicks(&Reply::within_limits(|| run.plan.api.get(base, &path)).await?)
 }

@@ -1,11 +1,10 @@
 //! Checks each answer against its request.
 
-use std::ops::Range;
-
 use serde::Deserialize;
 use stint_idgen::base62;
 
 use super::fault::{Fault, Kind};
+use super::ids::IdRun;
 use super::ledger::Outcome;
 use crate::wire::{BulkForm, IdForm, Reply};
 
@@ -53,6 +52,7 @@ struct IdAnswer {
 struct RangeAnswer {
     start: u64,
     end: u64,
+    step: Option<u64>,
 }
 
 /// Checks the answer to a request for a link to `url`, with `alias` if one was requested.
@@ -112,8 +112,8 @@ pub(crate) fn clicks(reply: &Reply) -> Result<u64, Fault> {
     Ok(parse::<Statistics>(&reply.body)?.clicks)
 }
 
-/// Checks the answer to a bulk request with `count` valid rows.
-pub(crate) fn bulk(count: usize, form: BulkForm, reply: &Reply) -> Result<Vec<Row>, Fault> {
+/// Checks the answer to a bulk request with `count` valid rows. Each row succeeds or fails by itself.
+pub(crate) fn bulk(count: usize, form: BulkForm, reply: &Reply) -> Result<Vec<Result<Row, Fault>>, Fault> {
     if reply.status != 200 {
         return Err(reply.wrong_status("200"));
     }
@@ -127,7 +127,7 @@ pub(crate) fn bulk(count: usize, form: BulkForm, reply: &Reply) -> Result<Vec<Ro
     if rows.len() != count {
         return Err(Fault::new(Kind::Malformed, format!("{count} rows were sent, {} came back", rows.len())));
     }
-    rows.into_iter().enumerate().map(|(at, answer)| row(at, answer)).collect()
+    Ok(rows.into_iter().enumerate().map(|(at, answer)| row(at, answer)).collect())
 }
 
 fn row(at: usize, answer: RowAnswer) -> Result<Row, Fault> {
@@ -145,27 +145,35 @@ fn row(at: usize, answer: RowAnswer) -> Result<Row, Fault> {
     }
 }
 
-/// Checks that a request for IDs has returned exactly `count` IDs, and returns them as ascending ranges.
-pub(crate) fn drawn(count: u64, form: IdForm, reply: &Reply) -> Result<Vec<Range<u64>>, Fault> {
+/// Checks that a request for IDs has returned exactly `count` IDs, and returns them in the order of the answer.
+pub(crate) fn drawn(count: u64, form: IdForm, stride: u64, reply: &Reply) -> Result<Vec<IdRun>, Fault> {
     if reply.status != 200 {
         return Err(reply.wrong_status("200"));
     }
     let answer: IdAnswer = parse(&reply.body)?;
-    let ranges = if form == IdForm::Ranges {
-        answer.ranges.into_iter().map(|range| range.start..range.end).collect()
+    let runs = if form == IdForm::Ranges {
+        answer.ranges.iter().map(|range| run_of(range, stride)).collect::<Result<_, _>>()?
     } else {
         let ids: Option<Vec<u64>> = answer.ids.iter().map(|id| id_of(id, form)).collect();
         let ids = ids.ok_or_else(|| Fault::new(Kind::Malformed, format!("not all IDs have the format {form:?}")))?;
-        runs(&ids)
+        runs(&ids, stride)
     };
-    let received: u64 = ranges.iter().map(|range| range.end.saturating_sub(range.start)).sum();
+    let received = runs.iter().fold(0, |sum, run| run.count.saturating_add(sum));
     if received != count {
         return Err(Fault::new(Kind::Malformed, format!("{count} IDs were requested, {received} came back")));
     }
-    if ranges.windows(2).any(|pair| pair[1].start < pair[0].end) {
-        return Err(Fault::new(Kind::Malformed, "the IDs are not in ascending order"));
+    Ok(runs)
+}
+
+fn run_of(&RangeAnswer { start, end, step }: &RangeAnswer, stride: u64) -> Result<IdRun, Fault> {
+    let step = step.unwrap_or(1);
+    let length = end.saturating_sub(start);
+    // A range with one ID is the same whatever its step.
+    if length > 0 && length.is_multiple_of(step) && (step == stride || length == step) {
+        return Ok(IdRun { first: start, count: length / step });
     }
-    Ok(ranges)
+    let detail = format!("the range from {start} to {end} with the step {step} doesn't fit the stride {stride}");
+    Err(Fault::new(Kind::Malformed, detail))
 }
 
 fn id_of(id: &serde_json::Value, form: IdForm) -> Option<u64> {
@@ -177,16 +185,23 @@ fn id_of(id: &serde_json::Value, form: IdForm) -> Option<u64> {
     }
 }
 
-/// Combines consecutive IDs into ranges, in the order of the answer.
-fn runs(ids: &[u64]) -> Vec<Range<u64>> {
-    let mut runs: Vec<Range<u64>> = Vec::new();
+/// Combines neighbouring IDs into runs, in the order of the answer.
+fn runs(ids: &[u64], stride: u64) -> Vec<IdRun> {
+    let mut runs: Vec<IdRun> = Vec::new();
     for &id in ids {
         match runs.last_mut() {
-            Some(last) if last.end == id => last.end = id.saturating_add(1),
-            _ => runs.push(id..id.saturating_add(1)),
+            Some(run) if run.last(stride).checked_add(stride) == Some(id) => run.count += 1,
+            _ => runs.push(IdRun { first: id, count: 1 }),
         }
     }
     runs
+}
+
+/// Checks the answer of the Redis port, which is the `last` of `count` consecutive IDs.
+pub(crate) fn incremented(count: u64, last: u64) -> Result<IdRun, Fault> {
+    let first = last.checked_sub(count - 1);
+    let first = first.ok_or_else(|| Fault::new(Kind::Malformed, format!("{last} can't be the last of {count} IDs")))?;
+    Ok(IdRun { first, count })
 }
 
 fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Fault> {

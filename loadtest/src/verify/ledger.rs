@@ -39,6 +39,15 @@ struct Issued {
     kind: LinkKind,
     /// Whether a response has already reported this code as new (201). That may happen only once.
     seen_new: bool,
+    /// Whether the link may have clicks. Only a run that cleans up keeps track of that.
+    followed: bool,
+}
+
+/// A link that the run has created.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OwnLink {
+    pub(crate) code: Box<str>,
+    pub(crate) followed: bool,
 }
 
 impl Ledger {
@@ -48,7 +57,7 @@ impl Ledger {
         let is_new = outcome == Outcome::New;
         match self.codes.entry(code.into()) {
             Entry::Vacant(place) => {
-                place.insert(Issued { url: hash, kind, seen_new: is_new });
+                place.insert(Issued { url: hash, kind, seen_new: is_new, followed: false });
             }
             Entry::Occupied(place) => check_again(code, url, place.into_mut(), hash, kind, is_new)?,
         }
@@ -66,6 +75,19 @@ impl Ledger {
                 Err(Fault::new(Kind::Reuse, format!("{url} has two codes: {first} and {code}")))
             }
         }
+    }
+
+    pub(crate) fn note_followed(&mut self, code: &str) {
+        if let Some(issued) = self.codes.get_mut(code) {
+            issued.followed = true;
+        }
+    }
+
+    /// The links that an answer has reported as new. The others existed before the run.
+    pub(crate) fn into_own_links(self) -> Vec<OwnLink> {
+        drop(self.plain);
+        let own = self.codes.into_iter().filter(|(_, issued)| issued.seen_new);
+        own.map(|(code, issued)| OwnLink { code, followed: issued.followed }).collect()
     }
 }
 

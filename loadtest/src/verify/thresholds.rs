@@ -2,6 +2,13 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
+
+use crate::numbers::{number, time};
+
+/// At most one in this many requests of a schedule may stay unsent.
+const ONE_UNSENT_IN: u64 = 100;
+
 /// Limits that fail a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Thresholds {
@@ -11,51 +18,85 @@ pub(crate) struct Thresholds {
     pub(crate) p95: Option<Duration>,
     /// The highest 99th percentile of response times.
     pub(crate) p99: Option<Duration>,
-    /// The fewest requests per second.
+    /// The fewest correct answers per second.
     pub(crate) min_rate: Option<f64>,
 }
 
 /// The results that are compared with the limits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Measured {
+    pub(crate) requests: u64,
     /// Failed requests.
     pub(crate) failed: u64,
+    /// Requests that were due and not sent. `None` without a schedule.
+    pub(crate) unsent: Option<u64>,
     /// The 95th percentile of the response times.
     pub(crate) p95: Duration,
     /// The 99th percentile.
     pub(crate) p99: Duration,
-    /// Requests per second.
+    /// Correct answers per second.
     pub(crate) rate: f64,
 }
 
+/// A limit, and how the run compares with it.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Threshold {
+    /// The option that sets the limit.
+    pub(crate) option: &'static str,
+    pub(crate) limit: String,
+    pub(crate) measured: String,
+    pub(crate) met: bool,
+    /// The line among the failed checks, if the limit wasn't met.
+    #[serde(skip)]
+    pub(crate) broken: String,
+}
+
+impl Threshold {
+    /// Whether the limit is about speed, so that a slow load tester can miss it too.
+    pub(crate) fn is_about_speed(&self) -> bool {
+        self.option != "--max-failed"
+    }
+}
+
 impl Thresholds {
-    /// A line for each limit that was exceeded.
-    pub(crate) fn broken(&self, measured: &Measured) -> Vec<String> {
-        let mut broken = Vec::new();
-        if measured.failed > self.max_failed {
-            broken.push(format!(
-                "{} requests failed, but only {} are allowed (--max-failed)",
-                measured.failed, self.max_failed
-            ));
+    /// Compares the run with each limit that was set.
+    pub(crate) fn compare(&self, measured: &Measured) -> Vec<Threshold> {
+        let Measured { requests, failed, rate, .. } = *measured;
+        let mut all = vec![Threshold {
+            option: "--max-failed",
+            limit: format!("at most {} failed requests", number(self.max_failed)),
+            measured: format!("{} requests failed", number(failed)),
+            met: failed <= self.max_failed,
+            broken: format!("{failed} requests failed, but only {} are allowed (--max-failed)", self.max_failed),
+        }];
+        for (option, limit, value) in [("--p99", self.p99, measured.p99), ("--p95", self.p95, measured.p95)] {
+            let name = option.trim_start_matches('-');
+            all.extend(limit.map(|limit| Threshold {
+                option,
+                limit: format!("{name} at most {}", time(limit)),
+                measured: format!("{name} is {}", time(value)),
+                met: value <= limit,
+                broken: format!("the {name} is {value:.1?}, but only {limit:?} is allowed ({option})"),
+            }));
         }
-        for (name, limit, value) in [("p95", self.p95, measured.p95), ("p99", self.p99, measured.p99)] {
-            if let Some(limit) = limit.filter(|&limit| value > limit) {
-                broken.push(format!("the {name} is {value:.1?}, but only {limit:?} is allowed (--{name})"));
+        all.extend(self.min_rate.map(|limit| Threshold {
+            option: "--min-rate",
+            limit: format!("at least {limit} correct answers a second"),
+            measured: format!("{rate:.1} correct answers a second"),
+            met: rate >= limit,
+            broken: format!("{rate:.1} requests per second, but at least {limit} are required (--min-rate)"),
+        }));
+        all.extend(measured.unsent.map(|unsent| {
+            let measured = format!("{} of {} requests weren't sent", number(unsent), number(requests + unsent));
+            Threshold {
+                option: "--steady",
+                limit: "at most 1 % of the requests unsent".to_owned(),
+                met: unsent * ONE_UNSENT_IN <= requests + unsent,
+                broken: format!("{measured}, because no user was free, but only 1 % are allowed (--steady)"),
+                measured,
             }
-        }
-        // Written so that a rate of NaN fails too.
-        if let Some(limit) = self.min_rate
-            && !matches!(
-                measured.rate.partial_cmp(&limit),
-                Some(std::cmp::Ordering::Greater | std::cmp::Ordering::Equal)
-            )
-        {
-            broken.push(format!(
-                "{:.1} requests per second, but at least {limit} are required (--min-rate)",
-                measured.rate
-            ));
-        }
-        broken
+        }));
+        all
     }
 }
 
@@ -63,8 +104,18 @@ impl Thresholds {
 mod tests {
     use super::*;
 
-    const MEASURED: Measured =
-        Measured { failed: 3, p95: Duration::from_millis(50), p99: Duration::from_millis(90), rate: 1_000.0 };
+    const MEASURED: Measured = Measured {
+        requests: 990,
+        failed: 3,
+        unsent: Some(10),
+        p95: Duration::from_millis(50),
+        p99: Duration::from_millis(90),
+        rate: 1_000.0,
+    };
+
+    fn broken(thresholds: &Thresholds, measured: &Measured) -> Vec<String> {
+        thresholds.compare(measured).into_iter().filter(|it| !it.met).map(|it| it.broken).collect()
+    }
 
     #[test]
     fn a_value_equal_to_its_limit_passes() {
@@ -74,8 +125,8 @@ mod tests {
             p99: Some(Duration::from_millis(90)),
             min_rate: Some(1_000.0),
         };
-        assert_eq!(thresholds.broken(&MEASURED), [""; 0]);
-        assert_eq!(Thresholds { max_failed: 3, ..Thresholds::default() }.broken(&MEASURED), [""; 0]);
+        assert_eq!(broken(&thresholds, &MEASURED), [""; 0]);
+        assert_eq!(broken(&Thresholds { max_failed: 3, ..Thresholds::default() }, &MEASURED), [""; 0]);
     }
 
     #[test]
@@ -86,11 +137,11 @@ mod tests {
             p99: Some(Duration::from_millis(89)),
             min_rate: Some(1_000.5),
         };
-        let broken = thresholds.broken(&MEASURED);
-        let names = ["--max-failed", "--p95", "--p99", "--min-rate"];
-        assert_eq!(broken.len(), names.len(), "{broken:?}");
-        assert!(broken.iter().zip(names).all(|(line, name)| line.contains(name)), "{broken:?}");
+        let lines = broken(&thresholds, &Measured { unsent: Some(11), ..MEASURED });
+        let names = ["--max-failed", "--p99", "--p95", "--min-rate", "--steady"];
+        assert_eq!(lines.len(), names.len(), "{lines:?}");
+        assert!(lines.iter().zip(names).all(|(line, name)| line.contains(name)), "{lines:?}");
         let nothing = Measured { rate: f64::NAN, failed: 0, ..MEASURED };
-        assert_eq!(Thresholds { min_rate: Some(1.0), ..Thresholds::default() }.broken(&nothing).len(), 1);
+        assert_eq!(broken(&Thresholds { min_rate: Some(1.0), ..Thresholds::default() }, &nothing).len(), 1);
     }
 }

@@ -1,7 +1,7 @@
 //! The load test detects each defect of a server: it exits with code 1, and prints what was wrong.
 
 use crate::fake_server::{Defect, FakeServer};
-use crate::program::{ProgramOutput, loadtest};
+use crate::program::{ProgramOutput, command, loadtest};
 
 /// Runs a scenario against a server with `defect`, which the load test must detect. Retries with longer runs, for busy
 /// machines.
@@ -141,4 +141,29 @@ async fn many_failures_of_one_cause_take_a_few_lines_and_the_report_needs_no_net
     let page = std::fs::read_to_string(dir.path().join("follow.html")).unwrap();
     assert!(page.contains("follow: FAILED") && page.contains("× GET: status 404"), "{page}");
     assert!(page.matches("<polyline").count() >= 4 && !page.contains("<script"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_limit_for_failed_requests_allows_a_wrong_answer() {
+    let cases = [
+        (Defect::Location, "follow", "answers were wrong"),
+        (Defect::NotFoundAtFirst, "mixed", "answers were wrong"),
+        (Defect::LosesLinks, "create", "answers were wrong"),
+        (Defect::IdTwiceInAnswer, "ids", "issued twice"),
+        (Defect::BulkRefusalAndDuplicate, "bulk", "issued twice"),
+    ];
+    for (defect, scenario, line) in cases {
+        let output = detect(defect, scenario, &["--max-failed", "100000000"]).await;
+        assert!(output.broken().contains(line) && output.number("wrong") > 0, "{defect:?}: {output:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusals_can_be_allowed_but_do_not_count_for_the_rate() {
+    let server = FakeServer::start(Defect::RefusesHalf).await;
+    let load = format!("--target {} --scenario follow --links 5 --duration 1s --rate 40 --max-failed 40", server.url);
+    let output = command(&load).await;
+    assert!(output.code == 0 && output.number("failed") > 0 && output.number("wrong") == 0, "{output:?}");
+    let output = command(&format!("{load} --min-rate 30")).await;
+    assert!(output.code == 1 && output.broken().contains("--min-rate"), "{output:?}");
 }

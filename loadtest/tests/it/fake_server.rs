@@ -1,16 +1,23 @@
 //! A fake server with the part of Stint's API that the load test uses. It can have one defect.
 
 mod answers;
+mod ids;
 mod tls;
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
-use axum::routing::{get, post};
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use axum::routing::{delete, get, post};
 use parking_lot::{Mutex, MutexGuard};
+use serde_json::Value;
 use tokio::net::TcpListener;
+use tokio::sync::{RwLock, RwLockWriteGuard};
 use tokio::task::JoinSet;
 
 pub(crate) use self::tls::Authority;
@@ -30,6 +37,22 @@ pub(crate) enum Defect {
     NoReuse,
     /// Every tenth request for IDs gets an ID that was issued before.
     IdTwice,
+    /// A list of several IDs has its first ID twice.
+    IdTwiceInAnswer,
+    /// Each answer has new IDs, but lower ones than the answer before.
+    FallingIds,
+    /// The Redis port counts by itself, far below the IDs of HTTP.
+    RedisPortIsBehind,
+    /// Every second request that follows a link or draws IDs is refused as overloaded.
+    RefusesHalf,
+    /// No link can be followed.
+    LosesLinks,
+    /// In a bulk request, the second row is refused as overloaded, and the third gets the first row's code.
+    BulkRefusalAndDuplicate,
+    /// Following a link takes 200 ms, however many requests there are.
+    SlowRedirects,
+    /// The server follows one link at a time, and takes 10 ms for each.
+    HoldsAHundred,
     /// All competing requests for an alias succeed.
     AliasForAll,
     /// All requests for an alias are refused.
@@ -71,6 +94,14 @@ pub(crate) struct Memory {
     pub(crate) reused: u64,
     pub(crate) followed: u64,
     pub(crate) ids: u64,
+    /// The requests that follow a link or draw IDs.
+    pub(crate) requests: u64,
+    /// The settings of each namespace.
+    pub(crate) namespaces: HashMap<String, Value>,
+    /// The settings of each pattern, by its beginning.
+    pub(crate) patterns: HashMap<String, Value>,
+    /// The clicks that deleted links have left in the totals.
+    pub(crate) clicks_left: i64,
 }
 
 /// What the request handlers need.
@@ -80,9 +111,15 @@ pub(crate) struct HandlerState {
     /// The number of this server among those that share the data.
     pub(crate) number: usize,
     memory: Arc<Mutex<Memory>>,
+    /// While somebody holds this for writing, the server answers nothing.
+    running: Arc<RwLock<()>>,
 }
 
 impl HandlerState {
+    fn new(defect: Defect) -> Self {
+        Self { defect, number: 0, memory: Arc::default(), running: Arc::default() }
+    }
+
     pub(crate) fn memory(&self) -> MutexGuard<'_, Memory> {
         self.memory.lock()
     }
@@ -99,12 +136,20 @@ pub(crate) struct FakeServer {
 impl FakeServer {
     /// Starts a server with plain HTTP.
     pub(crate) async fn start(defect: Defect) -> Self {
-        Self::with(HandlerState { defect, number: 0, memory: Arc::default() }).await
+        Self::with(HandlerState::new(defect)).await
     }
 
     /// Starts another server with the same defect, which shares this one's data.
     pub(crate) async fn beside(&self) -> Self {
-        Self::with(HandlerState { number: self.state.number + 1, ..self.state.clone() }).await
+        Self::with(HandlerState { number: self.state.number + 1, running: Arc::default(), ..self.state.clone() }).await
+    }
+
+    /// Starts a Redis port with this server's data, whose password is `key`.
+    pub(crate) async fn redis_port(&self) -> Self {
+        let (listener, address) = listen().await;
+        let mut tasks = JoinSet::new();
+        tasks.spawn(ids::serve_redis(listener, self.state.clone()));
+        Self { url: format!("redis://{address}"), state: self.state.clone(), _tasks: tasks }
     }
 
     async fn with(state: HandlerState) -> Self {
@@ -118,7 +163,7 @@ impl FakeServer {
     /// Starts a server with HTTPS and a certificate of this authority.
     pub(crate) async fn start_tls(authority: &Authority) -> Self {
         let (listener, address) = listen().await;
-        let state = HandlerState { defect: Defect::Nothing, number: 0, memory: Arc::default() };
+        let state = HandlerState::new(Defect::Nothing);
         let router = router(state.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(tls::serve(listener, authority.acceptor(), router));
@@ -128,6 +173,32 @@ impl FakeServer {
     pub(crate) fn memory(&self) -> MutexGuard<'_, Memory> {
         self.state.memory()
     }
+
+    /// Answers no request until the result is dropped.
+    pub(crate) async fn freeze(&self) -> RwLockWriteGuard<'_, ()> {
+        self.state.running.write().await
+    }
+
+    /// Waits until the server's data meets `condition`.
+    pub(crate) async fn until(&self, condition: impl Fn(&Memory) -> bool) {
+        for _ in 0..6_000 {
+            if condition(&self.memory()) {
+                return;
+            }
+            take(Duration::from_millis(10)).await;
+        }
+        panic!("the load test didn't get that far");
+    }
+}
+
+/// Takes this long, as a slow server does.
+pub(crate) async fn take(time: Duration) {
+    let _ = tokio::time::timeout(time, std::future::pending::<()>()).await;
+}
+
+async fn unless_frozen(State(state): State<HandlerState>, request: Request, next: Next) -> Response {
+    drop(state.running.read().await);
+    next.run(request).await
 }
 
 async fn listen() -> (TcpListener, SocketAddr) {
@@ -138,13 +209,17 @@ async fn listen() -> (TcpListener, SocketAddr) {
 
 fn router(state: HandlerState) -> Router {
     Router::new()
-        .route("/health", get(|| async { "{\"status\":\"pass\"}" }))
+        .route("/health", get(|| async { "{\"status\":\"pass\",\"version\":\"9.8.7\"}" }))
         .route("/metrics", get(answers::metrics))
         .route("/api/v1/links", post(answers::create))
         .route("/api/v1/links/bulk", post(answers::bulk))
-        .route("/api/v1/links/{code}/stats", get(answers::stats))
-        .route("/api/v1/namespaces", post(answers::namespace))
-        .route("/api/v1/ids", post(answers::draw))
+        .route("/api/v1/links/{code}", delete(answers::delete))
+        .route("/api/v1/links/{code}/stats", get(answers::stats).delete(answers::reset))
+        .route("/api/v1/namespaces", post(ids::create_namespace))
+        .route("/api/v1/namespaces/{name}", get(ids::namespace))
+        .route("/api/v1/patterns", get(ids::patterns))
+        .route("/api/v1/ids", post(ids::draw))
         .route("/{code}", get(answers::follow))
+        .layer(from_fn_with_state(state.clone(), unless_frozen))
         .with_state(state)
 }

@@ -4,6 +4,9 @@
 
 mod defects;
 mod fake_server;
+mod ids;
 mod mistakes;
 mod no_defects;
 mod program;
+mod schedules;
+mod stopping;

@@ -37,7 +37,9 @@ async fn unusable_files_and_urls_are_reported() {
     let server = FakeServer::start(Defect::Nothing).await;
     let target = ["--target", server.url.as_str()];
     let health = format!("{}/health", server.url);
-    let cases: [(&[&str], &str); 7] = [
+    let cases: [(&[&str], &str); 9] = [
+        (&["--smoke"], "the scenario `urls` needs --urls FILE"),
+        (&["--scenario", "ids", "--resp-target", "localhost:6380"], "--resp-target must be a URL such as"),
         (&["--key-file", "/nonexistent"], "--key-file /nonexistent can't be read"),
         (&["--ca-file", "/nonexistent"], "--ca-file /nonexistent can't be read"),
         (&["--ca-file", "/dev/null"], "--ca-file /dev/null contains no PEM certificate"),

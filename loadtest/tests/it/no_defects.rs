@@ -19,6 +19,8 @@ async fn every_scenario_passes_and_counts_the_same_as_the_server() {
     let summary = output.summary();
     assert_eq!((&summary["scenario"], &summary["passed"]), (&"smoke".into(), &true.into()));
     assert_eq!(summary["counts_compared"], true);
+    let create = &summary["runs"][0];
+    assert_eq!(create["followed"], create["requests"].as_u64().unwrap().min(100), "a sample is followed: {create}");
     {
         let memory = one.memory();
         let counted = ["created", "reused", "followed", "ids"].map(|name| output.number(name));

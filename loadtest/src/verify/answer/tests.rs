@@ -60,25 +60,44 @@ fn a_redirect_must_contain_the_same_bytes() {
 fn bulk_rows_must_come_back_in_order() {
     let lines = "{\"index\":0,\"status\":201,\"code\":\"a\"}\n{\"index\":1,\"status\":200,\"code\":\"b\"}\n";
     let rows = bulk(2, BulkForm::Ndjson, &reply(200, None, lines)).unwrap();
-    assert_eq!(rows[0], Row { code: "a".to_owned(), outcome: Outcome::New });
-    assert_eq!(rows[1], Row { code: "b".to_owned(), outcome: Outcome::Reused });
+    assert_eq!(rows[0], Ok(Row { code: "a".to_owned(), outcome: Outcome::New }));
+    assert_eq!(rows[1], Ok(Row { code: "b".to_owned(), outcome: Outcome::Reused }));
     let array = r#"[{"index":1,"status":201,"code":"a"}]"#;
-    assert_eq!(kind(bulk(1, BulkForm::Json, &reply(200, None, array))), Some(Kind::Malformed));
+    assert_eq!(kind(bulk(1, BulkForm::Json, &reply(200, None, array)).unwrap().remove(0)), Some(Kind::Malformed));
     assert_eq!(kind(bulk(3, BulkForm::Ndjson, &reply(200, None, lines))), Some(Kind::Malformed));
     let refused = r#"[{"index":0,"status":422,"problem":{"title":"no"}}]"#;
-    assert_eq!(kind(bulk(1, BulkForm::Json, &reply(200, None, refused))), Some(Kind::Status(422)));
+    assert_eq!(kind(bulk(1, BulkForm::Json, &reply(200, None, refused)).unwrap().remove(0)), Some(Kind::Status(422)));
+}
+
+const fn run(first: u64, count: u64) -> IdRun {
+    IdRun { first, count }
 }
 
 #[test]
 fn ids_are_counted_in_every_format() {
     let number = reply(200, None, r#"{"namespace":"n","ids":[1,2,3,7]}"#);
-    assert_eq!(drawn(4, IdForm::Number, &number), Ok(vec![1..4, 7..8]));
-    assert_eq!(drawn(2, IdForm::Text, &reply(200, None, r#"{"ids":["9","10"]}"#)).unwrap().len(), 1);
-    assert_eq!(drawn(2, IdForm::Base62, &reply(200, None, r#"{"ids":["z","10"]}"#)).unwrap().len(), 1);
+    assert_eq!(drawn(4, IdForm::Number, 1, &number), Ok(vec![run(1, 3), run(7, 1)]));
+    assert_eq!(drawn(2, IdForm::Text, 1, &reply(200, None, r#"{"ids":["9","10"]}"#)), Ok(vec![run(9, 2)]));
+    assert_eq!(drawn(2, IdForm::Base62, 1, &reply(200, None, r#"{"ids":["z","10"]}"#)), Ok(vec![run(61, 2)]));
     let ranges = reply(200, None, r#"{"ranges":[{"start":1,"end":3},{"start":8,"end":9}]}"#);
-    assert_eq!(drawn(3, IdForm::Ranges, &ranges), Ok(vec![1..3, 8..9]));
-    assert_eq!(kind(drawn(4, IdForm::Ranges, &ranges)), Some(Kind::Malformed));
-    assert_eq!(kind(drawn(4, IdForm::Text, &number)), Some(Kind::Malformed));
-    let falling = reply(200, None, r#"{"ids":[5,4]}"#);
-    assert_eq!(kind(drawn(2, IdForm::Number, &falling)), Some(Kind::Malformed));
+    assert_eq!(drawn(3, IdForm::Ranges, 1, &ranges), Ok(vec![run(1, 2), run(8, 1)]));
+    assert_eq!(kind(drawn(4, IdForm::Ranges, 1, &ranges)), Some(Kind::Malformed));
+    assert_eq!(kind(drawn(4, IdForm::Text, 1, &number)), Some(Kind::Malformed));
+    assert_eq!((incremented(10, 11), kind(incremented(10, 8))), (Ok(run(2, 10)), Some(Kind::Malformed)));
+}
+
+#[test]
+fn a_range_must_have_the_stride_as_its_step() {
+    let range = |fields: &str| {
+        let answer = reply(200, None, &format!(r#"{{"ranges":[{{"start":3,{fields}}}]}}"#));
+        drawn(2, IdForm::Ranges, 10, &answer)
+    };
+    assert_eq!(range(r#""end":23,"step":10"#), Ok(vec![run(3, 2)]));
+    for fields in [r#""end":5"#, r#""end":24,"step":10"#, r#""end":13,"step":5"#, r#""end":9,"step":0"#, r#""end":3"#] {
+        assert_eq!(kind(range(fields)), Some(Kind::Malformed), "{fields}");
+    }
+    assert_eq!(
+        drawn(3, IdForm::Number, 10, &reply(200, None, r#"{"ids":[3,13,14]}"#)),
+        Ok(vec![run(3, 2), run(14, 1)])
+    );
 }

@@ -1,4 +1,4 @@
-//! The request handlers of the fake server, including its defects.
+//! The fake server's handlers for links and metrics, including its defects.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
-use super::{Defect, HandlerState, Memory};
+use super::{Defect, HandlerState, Memory, take};
 
 pub(super) async fn metrics(State(state): State<HandlerState>) -> String {
     let memory = state.memory();
@@ -33,7 +33,7 @@ pub(super) async fn create(State(state): State<HandlerState>, body: Bytes) -> Re
         return problem(StatusCode::UNAUTHORIZED, "unauthorized");
     }
     if state.defect == Defect::Slow {
-        let _ = tokio::time::timeout(Duration::from_millis(60), std::future::pending::<()>()).await;
+        take(Duration::from_millis(60)).await;
     }
     let request: Value = serde_json::from_slice(&body).unwrap();
     let Some(url) = request["url"].as_str() else { return problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-field") };
@@ -118,6 +118,10 @@ pub(super) async fn bulk(State(state): State<HandlerState>, headers: HeaderMap, 
     if state.defect == Defect::BulkRowMissing {
         rows.pop();
     }
+    if state.defect == Defect::BulkRefusalAndDuplicate {
+        rows[1] = json!({ "index": 1, "status": 503, "problem": {} });
+        rows[2]["code"] = rows[0]["code"].clone();
+    }
     if is_lines { rows.iter().map(|row| row.to_string() + "\n").collect() } else { json!(rows).to_string() }
 }
 
@@ -126,13 +130,38 @@ pub(super) async fn stats(State(state): State<HandlerState>, Path(code): Path<St
     json!({ "clicks": state.memory().clicks.get(&code).map_or(0, |clicks| clicks + error) }).to_string()
 }
 
+pub(super) async fn reset(State(state): State<HandlerState>, Path(code): Path<String>) -> StatusCode {
+    let mut memory = state.memory();
+    memory.clicks.remove(&code);
+    if memory.links.contains_key(&code) { StatusCode::NO_CONTENT } else { StatusCode::GONE }
+}
+
+pub(super) async fn delete(State(state): State<HandlerState>, Path(code): Path<String>) -> StatusCode {
+    let mut memory = state.memory();
+    memory.clicks_left += memory.clicks.remove(&code).unwrap_or_default();
+    memory.links.remove(&code).map_or(StatusCode::NOT_FOUND, |_| StatusCode::NO_CONTENT)
+}
+
 pub(super) async fn follow(
     State(state): State<HandlerState>,
     Path(code): Path<String>,
     headers: HeaderMap,
 ) -> Response {
+    match state.defect {
+        Defect::SlowRedirects => take(Duration::from_millis(200)).await,
+        Defect::HoldsAHundred => {
+            let _alone = state.running.write().await;
+            take(Duration::from_millis(10)).await;
+        }
+        _ => {}
+    }
     let mut memory = state.memory();
-    let Some(url) = memory.links.get(&code).cloned() else { return problem(StatusCode::NOT_FOUND, "link-not-found") };
+    memory.requests += 1;
+    if state.defect == Defect::RefusesHalf && memory.requests.is_multiple_of(2) {
+        return problem(StatusCode::SERVICE_UNAVAILABLE, "overloaded");
+    }
+    let url = memory.links.get(&code).filter(|_| state.defect != Defect::LosesLinks);
+    let Some(url) = url.cloned() else { return problem(StatusCode::NOT_FOUND, "link-not-found") };
     if state.defect == Defect::NotFoundAtFirst && memory.codes.remove(&url).is_some() {
         return problem(StatusCode::NOT_FOUND, "link-not-found");
     }
@@ -146,35 +175,7 @@ pub(super) async fn follow(
     (StatusCode::FOUND, [(LOCATION, location)]).into_response()
 }
 
-pub(super) async fn namespace(State(state): State<HandlerState>) -> Response {
-    if state.defect == Defect::KnowsNoKey {
-        return problem(StatusCode::UNAUTHORIZED, "unauthorized");
-    }
-    (StatusCode::CREATED, "{}").into_response()
-}
-
-pub(super) async fn draw(State(state): State<HandlerState>, body: Bytes) -> String {
-    let request: Value = serde_json::from_slice(&body).unwrap();
-    let count = request["count"].as_u64().unwrap();
-    let mut memory = state.memory();
-    let draws_so_far = memory.next_code;
-    memory.next_code += 1;
-    if state.defect == Defect::IdTwice && draws_so_far % 10 == 9 {
-        memory.next_id -= 1;
-    }
-    let ids = memory.next_id + 1..=memory.next_id + count;
-    memory.next_id += count;
-    memory.ids += count;
-    let answer = match request["as"].as_str().unwrap() {
-        "number" => json!({ "ids": ids.collect::<Vec<_>>() }),
-        "string" => json!({ "ids": ids.map(|id| id.to_string()).collect::<Vec<_>>() }),
-        "base62" => json!({ "ids": ids.map(stint_idgen::base62::shortest).collect::<Vec<_>>() }),
-        _ => json!({ "ranges": [{ "start": ids.start(), "end": ids.end() + 1 }] }),
-    };
-    answer.to_string()
-}
-
-fn problem(status: StatusCode, kind: &str) -> Response {
+pub(super) fn problem(status: StatusCode, kind: &str) -> Response {
     let body = json!({ "type": format!("/docs/problems/{kind}"), "detail": "no", "status": status.as_u16() });
     (status, body.to_string()).into_response()
 }
