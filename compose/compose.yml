@@ -463,7 +463,9 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     logging: *logging
-    mem_limit: 512m
+    mem_limit: ${STINT_LOADTEST_MEMORY:-2g}
+    # After a signal, `--clean-up` still removes the run's links.
+    stop_grace_period: 10m
     tmpfs: [/tmp]
     networks: [edge, backend]
     secrets: [admin_key]

@@ -51,7 +51,7 @@ impl Port {
             }
             Err(error) => error,
         };
-        let cause = chain(&error);
+        let cause = one_line(&error);
         if error.kind() == redis::ErrorKind::AuthenticationFailed || error.code() == Some("NOAUTH") {
             bail!("{name} needs an API key that it knows: check --key-file, --key or STINT_KEY ({cause})");
         }
@@ -60,7 +60,7 @@ impl Port {
             !cause.contains("certificate"),
             "the certificate of {name} isn't trusted: set --ca-file to its CA certificate ({cause})"
         );
-        bail!("no response from {name}: check --resp-target, and whether the Redis port is turned on ({cause})")
+        bail!("no response from {name}: check that it is the Redis port, with rediss:// only for TLS ({cause})")
     }
 
     async fn connect(&self) -> Result<MultiplexedConnection, RedisError> {
@@ -79,7 +79,7 @@ impl fmt::Debug for Port {
 impl Connection {
     /// Draws `count` consecutive IDs, and returns the last one.
     pub(crate) async fn increment(&mut self, port: &Port, namespace: &str, count: u64) -> Result<u64, Fault> {
-        let no_answer = |error: RedisError| Fault::new(Kind::NoAnswer, chain(&error));
+        let no_answer = |error: RedisError| Fault::new(Kind::NoAnswer, one_line(&error));
         let mut connection = match self.0.take() {
             Some(connection) => connection,
             None => port.connect().await.map_err(no_answer)?,
@@ -88,6 +88,11 @@ impl Connection {
         self.0 = Some(connection);
         last_id(&answer)
     }
+}
+
+/// An error with its sources. Those of the protocol's parser have several lines.
+fn one_line(error: &RedisError) -> String {
+    chain(error).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn increment(namespace: &str, count: u64) -> Cmd {

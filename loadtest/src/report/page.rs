@@ -11,6 +11,7 @@ const STYLE: &str = "
     h1 { margin-bottom: 0 } h1 + p { margin-top: 0; color: #566072 } p, li, .facts td { overflow-wrap: anywhere }
     .passed { color: #17703a } .failed { color: #b3261e } .capacity { font-size: 1.25rem; font-weight: 600 }
     h2 { font-size: 1.1rem; margin: 2rem 0 .5rem } h2 span { font-weight: 400; margin-left: 1rem; white-space: nowrap }
+    code { display: inline-block; margin-right: .3em }
     table { border-collapse: collapse } th { text-align: left } th, td { padding: .15rem 1.25rem .15rem 0; vertical-align: top }
     .wide { overflow-x: auto } .wide table { width: 100%; white-space: nowrap } .wide tr { border-bottom: 1px solid #d8dce3 }
     .figures tr > * + * { text-align: right; font-variant-numeric: tabular-nums } .wide tr > :last-child { padding-right: 0 }
@@ -59,8 +60,9 @@ pub(super) fn page(summary: &Summary, has_goose_report: bool) -> String {
 /// The date and the settings.
 fn introduction(summary: &Summary) -> String {
     let started = summary.started_at.get(..19).unwrap_or_default().replace('T', " ");
-    let settings = joined(&summary.details.settings, |(option, value)| format!(" {option}&nbsp;{}", escaped(value)));
-    let settings = if settings.is_empty() { settings } else { format!(", with <code>{}</code>", settings.trim()) };
+    let settings =
+        joined(&summary.details.settings, |(option, value)| format!(" <code>{option} {}</code>", escaped(value)));
+    let settings = if settings.is_empty() { settings } else { format!(", with{settings}") };
     format!("<p>{started} UTC{settings}</p>\n")
 }
 

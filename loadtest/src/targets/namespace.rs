@@ -112,10 +112,11 @@ impl Namespace<'_> {
         let reply = Reply::to(request).await.map_err(|fault| anyhow!("{}: {fault}", target.name))?;
         ensure!(
             !matches!(reply.status, 401 | 403),
-            "the scenario `ids` needs an API key with the scope admin for the namespace `{name}` ({} from {}): set \
-             --key-file or STINT_KEY. The scope ids is enough for an existing namespace that begins with `{PREFIX}`",
+            "the scenario `ids` can't use the namespace `{name}`: {} returned {} ({}). Set --key-file or STINT_KEY to a \
+             key with the scope admin, or with the scope ids if the namespace exists and begins with `{PREFIX}`",
+            target.name,
             reply.status,
-            target.name
+            reply.problem()
         );
         Ok(reply)
     }

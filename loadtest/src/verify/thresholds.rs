@@ -87,7 +87,7 @@ impl Thresholds {
             broken: format!("{rate:.1} requests per second, but at least {limit} are required (--min-rate)"),
         }));
         all.extend(measured.unsent.map(|unsent| {
-            let measured = format!("{} of {} requests weren't sent", number(unsent), number(requests + unsent));
+            let measured = format!("{} of {} requests stayed unsent", number(unsent), number(requests + unsent));
             Threshold {
                 option: "--steady",
                 limit: "at most 1 % of the requests unsent".to_owned(),

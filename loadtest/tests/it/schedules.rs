@@ -67,7 +67,7 @@ async fn a_target_that_hangs_keeps_its_slots_and_holds_no_users_of_the_other() {
     take(Duration::from_secs(5)).await;
     drop(frozen);
     let output = running.output().await;
-    assert!(output.code == 1 && output.broken().contains("weren't sent"), "{output:?}");
+    assert!(output.code == 1 && output.broken().contains("stayed unsent"), "{output:?}");
     assert_eq!((output.number("requests") + output.number("unsent"), output.number("failed")), (160, 0), "{output:?}");
     assert!(output.figure("p99_ms") > 2_000.0, "{output:?}");
     let rows = &report(dir.path(), "bulk").0["by_target"];

@@ -29,7 +29,7 @@ async fn a_run_that_is_stopped_replaces_the_previous_report() {
         let output = running.output().await;
         let page = page(dir.path());
         assert!(output.code == code && page.contains("mixed: FAILED") && page.contains(said), "{output:?} {page}");
-        assert!(!page.contains("weren't sent, because"), "the rest of the hour wasn't due yet: {page}");
+        assert!(!page.contains("stayed unsent, because"), "the rest of the hour wasn't due yet: {page}");
     }
     assert_eq!(command(&format!("{load} --key-file /nonexistent")).await.code, 64);
     assert!(page(dir.path()).contains("--key-file /nonexistent can't be read"));

@@ -9,7 +9,7 @@ use crate::report::graph::{Graph, Line, Tick};
 use crate::report::words::clock;
 
 const BLUE: &str = "#2457c5";
-const ORANGE: &str = "#b45309";
+const ORANGE: &str = "#c97a00";
 const RED: &str = "#b3261e";
 const GREY: &str = "#6b7280";
 
