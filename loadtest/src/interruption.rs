@@ -8,6 +8,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use crate::terminal;
+
 /// How long requests in flight are awaited after a signal. `docker stop` allows ten seconds in all.
 const LAST_ANSWERS: Duration = Duration::from_secs(3);
 
@@ -71,6 +73,7 @@ impl Signals {
     pub async fn until_repeated(mut self, interruption: &Interruption) {
         self.next().await;
         interruption.0.cancel();
+        terminal::warn("stopping, with the reports and any --clean-up; another signal in a second ends that too");
         let first = Instant::now();
         while first.elapsed() < SAME_SIGNAL {
             self.next().await;

@@ -23,7 +23,8 @@ pub(crate) fn time(time: Duration) -> String {
 
 /// The same for a time in milliseconds.
 pub(crate) fn time_ms(milliseconds: f64) -> String {
-    if milliseconds < 100.0 { format!("{milliseconds:.1} ms") } else { format!("{} ms", whole(milliseconds)) }
+    let decimals = if milliseconds < 1.0 { 2 } else { 1 };
+    if milliseconds < 100.0 { format!("{milliseconds:.decimals$} ms") } else { format!("{} ms", whole(milliseconds)) }
 }
 
 /// Milliseconds with three decimals.

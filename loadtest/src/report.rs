@@ -91,7 +91,7 @@ pub struct Summary {
     /// What kept the load test itself from following its schedule.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limited_by: Option<Limit>,
-    /// For several rates: the highest that passed.
+    /// For several rates: the highest that passed, or 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub holds_per_second: Option<u32>,
     /// The same in a sentence, with what happened at the next rate.

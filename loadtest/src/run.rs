@@ -2,6 +2,7 @@
 
 mod disturbances;
 mod failures;
+mod in_flight;
 mod machine;
 mod records;
 mod tally;
@@ -20,10 +21,12 @@ use tokio::time::Instant;
 pub(crate) use self::disturbances::Disturbance;
 pub use self::failures::Failure;
 pub(crate) use self::failures::Failures;
+use self::in_flight::InFlight;
+pub(crate) use self::in_flight::Sending;
 pub(crate) use self::machine::LoadMachine;
 pub(crate) use self::records::Records;
 pub(crate) use self::tally::{Endings, Tally};
-pub(crate) use self::times::{Sample, Times};
+pub(crate) use self::times::Times;
 use self::unfollowed::Unfollowed;
 use crate::cli::{Options, ScenarioName};
 use crate::interruption::Interruption;
@@ -33,7 +36,7 @@ use crate::terminal;
 use crate::verify::aliases::AliasRequests;
 use crate::verify::answer::{self, Link, Row};
 use crate::verify::counts::{Count, Counts};
-use crate::verify::fault::Fault;
+use crate::verify::fault::{Fault, Kind};
 use crate::verify::ids::IdRun;
 use crate::verify::ledger::{LinkKind, Outcome};
 use crate::wire::{Api, BulkForm, Reply};
@@ -68,6 +71,7 @@ pub(crate) struct Run {
     pub(crate) pacer: Pacer,
     pub(crate) records: Arc<Records>,
     pub(crate) unfollowed: Unfollowed,
+    pub(crate) in_flight: InFlight,
     /// The index of the next URL in the plan's `lines` to shorten.
     pub(crate) next_line: AtomicUsize,
     /// The requests for each alias.
@@ -96,6 +100,7 @@ impl Run {
             pacer: Pacer::new(pace, duration, targets.len(), plan.interruption.clone()),
             records,
             unfollowed: Unfollowed::new(targets.len()),
+            in_flight: InFlight::new(options.users),
             next_line: AtomicUsize::new(0),
             aliases: Mutex::new(AliasRequests::new(options.users.min(MAX_REQUESTS_PER_ALIAS).into())),
             start: Barrier::new(usize::try_from(options.users).unwrap_or(usize::MAX)),
@@ -219,8 +224,22 @@ impl Run {
         }
     }
 
-    /// Records the requests of a schedule that were due before `end`, and that no user has sent.
-    pub(crate) fn note_unsent(&self, end: Instant) {
+    /// Records the times of the request that `user` was waiting for. `service` is its time from sending.
+    pub(crate) fn note_end(&self, user: usize, service: Duration, is_correct: bool) {
+        if let Some(sending) = self.in_flight.take(user) {
+            self.times.lock().record(&sending.sample(self.pacer.began(), service, is_correct));
+        }
+    }
+
+    /// After the load, records the requests that have no answer because of an interruption, and those of a schedule that
+    /// were due before `end` and never sent.
+    pub(crate) fn note_unfinished(&self, end: Instant) {
+        let fault = Fault::new(Kind::NoAnswer, "the run was interrupted before the server answered");
+        for sending in self.in_flight.take_all() {
+            let what = format!("{} {}", sending.operation.name().0, self.plan.targets[sending.target].name);
+            self.note_failure(&what, &fault, &[]);
+            self.times.lock().record(&sending.sample(self.pacer.began(), sending.sent.elapsed(), false));
+        }
         let mut times = self.times.lock();
         for unsent in self.pacer.unsent(end) {
             times.record_unsent(unsent.target, unsent.due - self.pacer.began(), end - unsent.due, unsent.count);

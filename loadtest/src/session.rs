@@ -128,7 +128,8 @@ impl<'a> Session<'a> {
                 break;
             }
         }
-        let mut summary = if paces.len() > 1 { Summary::of_steps(steps) } else { steps.remove(0) };
+        let mut summary =
+            if paces.len() > 1 { Summary::of_steps(steps, &self.options.steady) } else { steps.remove(0) };
         if self.options.clean_up {
             // A second signal may end the clean-up, which must not cost the results.
             self.reports.write(&summary)?;

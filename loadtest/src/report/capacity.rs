@@ -4,17 +4,18 @@ use super::{Limit, Summary};
 use crate::numbers::number;
 
 impl Summary {
-    /// Combines the steps, of which only the last may have failed.
-    pub(crate) fn of_steps(steps: Vec<Self>) -> Self {
+    /// Combines the steps, of which only the last may have failed. `rates` also has those that didn't run.
+    pub(crate) fn of_steps(steps: Vec<Self>, rates: &[u32]) -> Self {
         let failed = steps.iter().find(|step| !step.passed);
         // Servers that give wrong answers hold no rate, and that may show only at a high one.
         let is_wrong = failed.is_some_and(|step| step.wrong > 0);
-        let holds_per_second = steps.iter().filter(|step| step.passed && !is_wrong).map(Self::rate).max();
-        let capacity = Some(sentence(holds_per_second, failed));
+        let holds = steps.iter().filter(|step| step.passed && !is_wrong).map(Self::rate).max();
+        let capacity = Some(sentence(holds, failed));
+        let holds_per_second = Some(holds.unwrap_or_default());
         let limited_by = failed.and_then(|step| step.limited_by);
         let clicks_counted = steps.iter().map(|step| step.clicks_counted).sum();
         let mut settings = steps[0].details.settings.clone();
-        settings.insert("--steady", steps.iter().map(|step| step.rate().to_string()).collect::<Vec<_>>().join(","));
+        settings.insert("--steady", rates.iter().map(u32::to_string).collect::<Vec<_>>().join(","));
         let all = Self::of_all(steps[0].scenario, steps);
         let mut summary = Self { clicks_counted, limited_by, holds_per_second, capacity, ..all };
         summary.details.settings = settings;
@@ -43,9 +44,12 @@ fn sentence(holds: Option<u32>, failed: Option<&Summary>) -> String {
         (None, Some(threshold)) => (true, threshold.measured.clone()),
         (None, None) => (false, step.broken.first().cloned().unwrap_or_default()),
     };
+    // Two numbers with only a comma between them are hard to read.
+    let at =
+        if cause.starts_with(|first: char| first.is_ascii_digit()) { format!("{rate} a second") } else { rate.clone() };
     match (holds, is_limit) {
-        (Some(holds), true) => format!("Holds {holds} a second; at {rate}, {cause}."),
-        (Some(holds), false) => format!("Holds at least {holds} a second; at {rate}, {cause}."),
+        (Some(holds), true) => format!("Holds {holds} a second; at {at}, {cause}."),
+        (Some(holds), false) => format!("Holds at least {holds} a second; at {at}, {cause}."),
         (None, true) => format!("Doesn't hold {rate} a second: {cause}."),
         (None, false) => format!("No rate has passed: at {rate} a second, {cause}."),
     }

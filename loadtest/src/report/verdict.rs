@@ -84,8 +84,13 @@ pub(super) const SHARES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
 
 fn thresholds(run: &Run, times: &Times, failed: u64, rate: f64) -> Vec<Threshold> {
     let options = &run.plan.options;
-    let limits =
-        Thresholds { max_failed: options.max_failed, p95: options.p95, p99: options.p99, min_rate: options.min_rate };
+    let limits = Thresholds {
+        max_failed: options.max_failed,
+        p95: options.p95,
+        p99: options.p99,
+        min_rate: options.min_rate,
+        finds_capacity: options.steady.len() > 1,
+    };
     limits.compare(&Measured {
         requests: times.all.endings.sent(),
         failed,

@@ -7,9 +7,8 @@ use reqwest::RequestBuilder;
 use tokio::time::Instant;
 
 use super::user::session;
-use crate::pace::Slot;
 use crate::resp::Port;
-use crate::run::{Run, Sample};
+use crate::run::{Run, Sending};
 use crate::verify::counts::Count;
 use crate::verify::fault::{Fault, Kind};
 use crate::wire::{Operation, Reply};
@@ -58,14 +57,13 @@ pub(super) async fn exchange<T>(
         Operation::Follow => builder.method(GooseMethod::Get).expect_status_code(run.plan.options.redirect_status),
         _ => builder.method(GooseMethod::Post),
     };
-    let sending = Sending::begin(run, user, call.target, call.operation).await?;
+    let sent = begin(run, user, call.target, call.operation).await?;
     let goose = user.request(builder.build()).await?;
     let mut metric = goose.request;
     let reply = Reply::read(goose.response).await;
-    let service =
-        if reply.is_ok() { Duration::from_micros(metric.response_time_micros()) } else { sending.sent.elapsed() };
+    let service = if reply.is_ok() { Duration::from_micros(metric.response_time_micros()) } else { sent.elapsed() };
     let checked = reply.and_then(|reply| check(&reply));
-    sending.end(run, service, checked.is_ok());
+    run.note_end(session(user).number, service, checked.is_ok());
     let fault = match checked {
         Ok(checked) => {
             user.set_success(&mut metric)?;
@@ -88,11 +86,11 @@ pub(super) async fn increment(
     check: impl FnOnce(u64) -> Result<(), Fault>,
 ) -> Step {
     let target = session(user).target;
-    let sending = Sending::begin(run, user, target, Operation::Increment).await?;
+    let sent = begin(run, user, target, Operation::Increment).await?;
     let answer = session(user).connection.increment(port, run.plan.options.namespace(), count).await;
-    let service = sending.sent.elapsed();
+    let service = sent.elapsed();
     let fault = answer.and_then(check).err();
-    sending.end(run, service, fault.is_none());
+    run.note_end(session(user).number, service, fault.is_none());
     let (method, name) = Operation::Increment.name();
     if let Some(fault) = &fault {
         fail(run, &format!("{method} {}", run.plan.targets[target].name), fault, &[(Count::Ids, count)]).await;
@@ -108,32 +106,12 @@ async fn fail(run: &Run, request: &str, fault: &Fault, possible_counts: &[(Count
     }
 }
 
-/// A request in flight.
-struct Sending {
-    target: usize,
-    operation: Operation,
-    slot: Slot,
-    sent: Instant,
-}
-
-impl Sending {
-    /// Uses up the user's slot. If the user has none, it waits for the next.
-    async fn begin(run: &Run, user: &mut GooseUser, target: usize, operation: Operation) -> Step<Self> {
-        let slot = session(user).wait_for_slot(run).await?;
-        session(user).slot = None;
-        Ok(Self { target, operation, slot, sent: Instant::now() })
-    }
-
-    fn end(self, run: &Run, service: Duration, is_correct: bool) {
-        let Self { target, operation, slot, sent } = self;
-        let (due, timed_from) = match slot {
-            Slot::Now => (sent, sent),
-            Slot::Awaited { due, woke } => (due, woke),
-            Slot::Overdue { due } => (due, due),
-        };
-        let due = due - run.pacer.began();
-        let was_overdue = matches!(slot, Slot::Overdue { .. });
-        let sample = Sample { target, operation, due, waited: sent - timed_from, service, was_overdue, is_correct };
-        run.times.lock().record(&sample);
-    }
+/// Uses up the user's slot for a request that is sent now. If the user has no slot, it waits for the next.
+async fn begin(run: &Run, user: &mut GooseUser, target: usize, operation: Operation) -> Step<Instant> {
+    let session = session(user);
+    let slot = session.wait_for_slot(run).await?;
+    session.slot = None;
+    let sent = Instant::now();
+    run.in_flight.begin(session.number, Sending { target, operation, slot, sent });
+    Ok(sent)
 }

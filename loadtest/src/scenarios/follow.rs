@@ -1,5 +1,7 @@
 //! Follows links: old ones by their popularity, and new ones through another target than the one that created them.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use futures_util::{StreamExt, stream};
 use goose::goose::GooseUser;
 use reqwest::RequestBuilder;
@@ -11,6 +13,7 @@ use crate::run::Run;
 use crate::targets;
 use crate::verify::answer::Link;
 use crate::verify::counts::Count;
+use crate::verify::fault::Kind;
 use crate::wire::{Operation, Reply};
 
 /// What the servers may have counted if the answer to following a link is lost.
@@ -80,12 +83,16 @@ pub(crate) async fn check_unfollowed(run: &Run) {
         return;
     }
     let living = targets::living(&run.plan.api, &run.plan.targets).await;
+    // Each further request to a server that hangs would take as long as the first.
+    let gives_up = AtomicBool::new(false);
     let check = async |(wanted, link): (usize, Link)| {
         let target = if living.contains(&wanted) { wanted } else { living[wanted % living.len()] };
         let reply = Reply::within_limits(|| request(run, target, &link)).await;
         if let Err(fault) = reply.and_then(|reply| run.note_redirect(&link, &reply)) {
+            gives_up.fetch_or(fault.kind == Kind::NoAnswer, Ordering::Relaxed);
             run.note_failure(&format!("GET {}/{}", run.plan.targets[target].name, link.code), &fault, POSSIBLE_COUNTS);
         }
     };
+    let links = links.into_iter().take_while(|_| !gives_up.load(Ordering::Relaxed));
     stream::iter(links).for_each_concurrent(CHECKS_AT_A_TIME, check).await;
 }

@@ -26,6 +26,8 @@ const STAGGER: u64 = 37;
 /// What a user remembers between its requests.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
+    /// This user's number, from 0.
+    pub(super) number: usize,
     /// The index of this user's server in the plan's `targets`.
     pub(super) target: usize,
     /// Counts this user's iterations. Scenarios use it to vary their requests.
@@ -55,6 +57,7 @@ pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionRes
     user.client = run.plan.api.client.clone();
     let number = run.next_user();
     user.set_session_data(Session {
+        number,
         target: number % run.plan.targets.len(),
         iteration: number as u64 * STAGGER,
         rng: SmallRng::from_os_rng(),

@@ -77,7 +77,7 @@ async fn load(run: &Arc<Run>, pages: &[Url]) -> anyhow::Result<Findings> {
     let planned_end = run.pacer.began() + run.plan.options.duration;
     let end = interrupted.map_or(planned_end, |interrupted| interrupted.min(planned_end));
     let (timers_late, cpu) = (machine.timers_late(), machine.cpu());
-    run.note_unsent(end);
+    run.note_unfinished(end);
     let p99_of_tenths = run.times.lock().tenths.each_ref().map(|tenth| tenth.percentile(0.99));
     Ok(Findings {
         drift: measurements.map(|measurements| Drift::new(p99_of_tenths, &measurements)),

@@ -6,8 +6,9 @@ use serde::Serialize;
 
 use crate::numbers::{number, time, whole};
 
-/// Above this share of the machine's CPU time, the load tester's own tasks wait for each other.
-const BUSY_CPU: f64 = 0.6;
+/// Above this share of the machine's CPU time, the load tester's tasks wait for each other, or for a server on the same
+/// machine.
+const BUSY_CPU: f64 = 0.4;
 
 /// Timers that ring less late than this don't show a busy machine.
 const PUNCTUAL: Duration = Duration::from_millis(5);
@@ -45,7 +46,7 @@ impl Evidence {
         let Self { users, targets, rate, unloaded, .. } = *self;
         // By Little's law, this many requests are in flight at each target.
         let in_flight = f64::from(rate) / f64::from(targets) * unloaded.as_secs_f64();
-        if in_flight > f64::from(users / targets) {
+        if in_flight > f64::from(users / targets) && self.cpu < BUSY_CPU {
             let advice = format!(
                 "the users were the limit: even the fastest answers took {}, so {users} users can't send {} a second. \
                  Raise --users to {:.0}",

@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use crate::numbers::{number, time};
 
-/// At most one in this many requests of a schedule may stay unsent.
-const ONE_UNSENT_IN: u64 = 100;
+/// At most one in this many requests of a schedule may stay unsent, or fail at a rate that holds.
+const ONE_IN: u64 = 100;
 
 /// Limits that fail a run.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +20,9 @@ pub(crate) struct Thresholds {
     pub(crate) p99: Option<Duration>,
     /// The fewest correct answers per second.
     pub(crate) min_rate: Option<f64>,
+    /// Whether the run is one of several rates. Servers don't hold a rate at which they refuse many requests, whatever
+    /// `max_failed` allows.
+    pub(crate) finds_capacity: bool,
 }
 
 /// The results that are compared with the limits.
@@ -91,8 +94,18 @@ impl Thresholds {
             Threshold {
                 option: "--steady",
                 limit: "at most 1 % of the requests unsent".to_owned(),
-                met: unsent * ONE_UNSENT_IN <= requests + unsent,
+                met: unsent * ONE_IN <= requests + unsent,
                 broken: format!("{measured}, because no user was free, but only 1 % are allowed (--steady)"),
+                measured,
+            }
+        }));
+        all.extend(self.finds_capacity.then(|| {
+            let measured = format!("{} of {} requests failed", number(failed), number(requests));
+            Threshold {
+                option: "--max-failed",
+                limit: "at most 1 % of the requests, for a rate to hold".to_owned(),
+                met: failed * ONE_IN <= requests,
+                broken: format!("{measured}, but a rate holds only if at most 1 % do"),
                 measured,
             }
         }));
@@ -124,6 +137,7 @@ mod tests {
             p95: Some(Duration::from_millis(50)),
             p99: Some(Duration::from_millis(90)),
             min_rate: Some(1_000.0),
+            finds_capacity: true,
         };
         assert_eq!(broken(&thresholds, &MEASURED), [""; 0]);
         assert_eq!(broken(&Thresholds { max_failed: 3, ..Thresholds::default() }, &MEASURED), [""; 0]);
@@ -136,6 +150,7 @@ mod tests {
             p95: Some(Duration::from_millis(49)),
             p99: Some(Duration::from_millis(89)),
             min_rate: Some(1_000.5),
+            finds_capacity: false,
         };
         let lines = broken(&thresholds, &Measured { unsent: Some(11), ..MEASURED });
         let names = ["--max-failed", "--p99", "--p95", "--min-rate", "--steady"];

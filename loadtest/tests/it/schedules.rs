@@ -86,7 +86,7 @@ async fn several_rates_stop_at_the_first_that_fails() {
     assert_eq!(output.number("clicks_counted"), output.number("followed"), "{output:?}");
     assert!(summary["runs"][2]["p99_ms"].as_f64().unwrap() > 1_000.0, "{output:?}");
     let sentence = summary["capacity"].as_str().unwrap();
-    assert!(sentence.contains("4 a second; at 500, ") && output.stderr.contains(sentence), "{output:?}");
+    assert!(sentence.contains("4 a second; at 500") && output.stderr.contains(sentence), "{output:?}");
     let (_, page) = report(dir.path(), "visitors");
     assert!(page.contains(sentence) && page.contains("by rate") && page.contains("'visitors-500.html'"), "{page}");
     assert!(report(dir.path(), "visitors-4").1.contains("visitors at 4 a second: passed"));
@@ -113,4 +113,13 @@ async fn a_load_test_that_stands_still_blames_its_own_machine() {
     let output = running.output().await;
     assert_eq!((output.code, &output.summary()["limited_by"]), (1, &"load_machine".into()), "{output:?}");
     assert!(output.stderr.contains("the load machine is too busy"), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_refuses_many_requests_holds_no_rate() {
+    let server = FakeServer::start(Defect::RefusesHalf).await;
+    let load = format!("--target {} --scenario ids --duration 1s --max-failed 1000", server.url);
+    let output = command(&format!("{load} --steady 10,20")).await;
+    assert_eq!((output.code, output.number("holds_per_second")), (1, 0), "{output:?}");
+    assert_eq!(output.summary()["capacity"], "Doesn't hold 10 a second: 5 of 10 requests failed.");
 }

@@ -44,7 +44,8 @@ async fn a_server_that_hangs_does_not_keep_a_stopped_run_waiting() {
     running.signal(Signal::TERM);
     let output = running.output().await;
     assert!(output.broken().contains("interrupted"), "{output:?}");
-    assert_eq!(output.number("failed"), 0, "no request has reached its timeout: {output:?}");
+    assert_eq!(output.number("failed"), 16, "each user's last request counts: {output:?}");
+    assert!((2_000.0..29_000.0).contains(&output.figure("max_ms")), "none has reached its timeout: {output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
