@@ -45,6 +45,10 @@ inhibit_rules:
   # Without a leader, IDs fail.
   - source_matchers: ['alertname="StintNoLeader"']
     target_matchers: ['alertname=~"StintNoIds|StintIdsFailing"']
+  # A member that is cut off is also not ready.
+  - source_matchers: ['alertname="StintMemberCutOff"']
+    target_matchers: ['alertname="StintNodeNotReady"']
+    equal: [instance]
   # If a member is down, one alert about it is enough.
   - source_matchers: ['alertname="StintQuorumAtRisk"']
     target_matchers: ['alertname=~"StintMemberBehind|StintElectionsFrequent"']

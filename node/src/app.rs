@@ -35,8 +35,13 @@ pub use serve::{ServeNode, start_serve};
 use stint_api::http::Manual;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
+use stint_model::ports::spawn::Spawn as _;
+use stint_service::tasks::fold_metrics;
 pub use stint_storage::postgres::MigrateReport;
-use stint_telemetry::log::LogLevel;
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::log::{LogLevel, report_slow_statements};
+use stint_telemetry::metrics::Registry;
+use stint_telemetry::stalls;
 use stint_telemetry::traces::Traces;
 
 /// How long the stores may take to close.
@@ -55,4 +60,16 @@ pub struct Runtime {
     pub manual: Manual,
     /// Whether the node deletes expired data. The node of a single command doesn't: it may lack the server's settings.
     pub cleans_up: bool,
+}
+
+/// The name of the node with this HTTP port on this machine: `hostname:port`.
+pub(crate) fn node_name(port: u16) -> String {
+    format!("{}:{port}", rustix::system::uname().nodename().to_string_lossy())
+}
+
+/// Starts the tasks with which every process observes itself.
+fn start_telemetry(background: &Tasks, registry: Registry) {
+    background.start("metrics upkeep", fold_metrics(registry.clone(), background.stopping()));
+    background.start_endless("stall watch", stalls::watch(registry));
+    background.start_endless("slow statements", report_slow_statements());
 }

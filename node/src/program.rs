@@ -403,7 +403,8 @@ fn node_runtime(loaded: &Loaded) -> anyhow::Result<Runtime> {
 fn runtime_with_traces(loaded: &Loaded, role: Role, name: &'static str) -> anyhow::Result<Runtime> {
     let runtime = node_runtime(loaded)?;
     warn(loaded, role);
-    Ok(Runtime { traces: Traces::start(&loaded.config.trace, name)?, ..runtime })
+    let instance = crate::app::node_name(loaded.config.http.listen.get().port());
+    Ok(Runtime { traces: Traces::start(&loaded.config.trace, name, instance)?, ..runtime })
 }
 
 /// The message for users after the start. The `curl` line works as printed, unless it contains a placeholder.

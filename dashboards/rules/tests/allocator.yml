@@ -81,11 +81,12 @@ tests:
       - {series: 'stint_raft_voters{job="stint-allocator",instance="a2:9464"}', values: '3x400'}
       - {series: 'stint_raft_voters{job="stint-allocator",instance="a3:9464"}', values: '3x400'}
     promql_expr_test:
-      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - {expr: *firing, eval_time: 7m, exp_samples: []}
       - expr: *firing
         eval_time: 11m
         exp_samples:
           - {labels: '{alertname="StintQuorumAtRisk",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintMemberCutOff",severity="ticket"}', value: 1}
 
   - name: StintQuorumAtRisk, not with four of five
     interval: 15s

@@ -3,6 +3,7 @@
 //! Guarantees: a command is answered only after it was committed and applied, or with IDs that were. Every command
 //! carries a timestamp from the leader of the term in which it is appended.
 
+mod chronicle;
 mod commands;
 mod description;
 mod hand_over;

@@ -20,6 +20,7 @@ use openraft::raft::{
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
+use tokio::time::Instant;
 
 use super::channel::{CallError, Channel};
 use super::elections::Elections;
@@ -58,6 +59,8 @@ struct Shared {
     refusals: Mutex<BTreeMap<NodeId, String>>,
     /// For each member: the last term in which it acknowledged entries to this leader, and the last acknowledged entry.
     confirmed: Mutex<BTreeMap<NodeId, (u64, Option<LogId>)>>,
+    /// How many snapshots in a row each member hasn't received.
+    failed_snapshots: Mutex<BTreeMap<NodeId, u64>>,
 }
 
 /// The connection to one member.
@@ -97,7 +100,15 @@ impl Peers {
     /// Connects to members with `dialer`, and calls them as `caller`.
     pub(crate) fn new(dialer: Arc<dyn Dial>, connections: Connections, caller: Caller) -> Self {
         let (channels, refusals) = (Mutex::default(), Mutex::default());
-        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed: Mutex::default() }))
+        Self(Arc::new(Shared {
+            dialer,
+            connections,
+            caller,
+            channels,
+            refusals,
+            confirmed: Mutex::default(),
+            failed_snapshots: Mutex::default(),
+        }))
     }
 
     pub(crate) fn round_trip(&self) -> RoundTrip {
@@ -208,6 +219,21 @@ impl Peer {
         *confirmed = result.as_ref().map_or((term, None), |last| (term, *last).max(*confirmed));
     }
 
+    /// Logs a snapshot that was sent. Of failures in a row, it logs the first, because openraft retries all the time.
+    fn log_snapshot(&self, snapshot: &Snapshot, elapsed: Duration, error: Option<&RPCError<TypeConfig>>) {
+        let (member, bytes) = (self.node_id, snapshot.snapshot.len());
+        let index = snapshot.meta.last_log_id.map(|id| id.index);
+        let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
+        let mut failures = self.peers.0.failed_snapshots.lock();
+        let Some(error) = error else {
+            let failed_before = failures.remove(&member);
+            return tracing::info!(member, index, bytes, elapsed_ms, failed_before, "sent a snapshot to a member");
+        };
+        if *failures.entry(member).and_modify(|count| *count += 1).or_insert(1) == 1 {
+            tracing::warn!(member, index, bytes, elapsed_ms, %error, "can't send a snapshot to a member; trying again");
+        }
+    }
+
     async fn raft<Q: Message, A: Message>(
         &self,
         path: &'static str,
@@ -277,11 +303,13 @@ impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let request = SnapshotRequest { vote, snapshot };
-        tokio::select! {
-            closed = cancel => Err(closed.into()),
-            answer = self.to.raft(path::SNAPSHOT, &request, option.soft_ttl()) => Ok(answer?),
-        }
+        let (request, began) = (SnapshotRequest { vote, snapshot }, Instant::now());
+        let answer = tokio::select! {
+            closed = cancel => return Err(closed.into()),
+            answer = self.to.raft(path::SNAPSHOT, &request, option.soft_ttl()) => answer,
+        };
+        self.to.log_snapshot(&request.snapshot, began.elapsed(), answer.as_ref().err());
+        Ok(answer?)
     }
 
     async fn transfer_leader(

@@ -172,7 +172,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Vec<u8>) -> io::Result<()> {
         // Decoded before it replaces the stored snapshot, so that an unreadable one is never stored.
         let replica = Replica::restore(meta, &state)?;
+        let bytes = state.len();
         self.snapshots.save(meta, state).await?;
+        tracing::info!(index = meta.last_log_id.map(|id| id.index), bytes, "installed a snapshot from the leader");
         self.audit.skip_to(&replica.state);
         *self.replica.lock() = replica;
         self.extend_trail();

@@ -14,5 +14,7 @@ pub mod file_lock;
 pub mod metrics;
 pub mod names;
 pub mod spawn;
+#[doc(hidden)]
+pub mod throttle;
 pub mod timeline;
 pub mod trace;

@@ -12,7 +12,9 @@ mod mapping;
 mod people;
 mod pools;
 mod recovery;
+mod refusals;
 mod short_domains;
+mod waits;
 
 use std::error::Error;
 use std::sync::Arc;
@@ -20,8 +22,11 @@ use std::sync::Arc;
 pub use catalogue::ProblemKind;
 pub use failures::Failures;
 use http::StatusCode;
+pub(crate) use refusals::{Key, Refused};
+use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::limits::Excess;
+pub(crate) use waits::{SLOW, Wait, WaitEnd};
 
 /// How many characters a detail and the name of a field can have. Both may quote the request.
 const LONGEST_DETAIL: usize = 1000;
@@ -37,6 +42,7 @@ pub struct Problem {
     excess: Option<Box<Excess>>,
     is_guess: bool,
     for_page: Option<Box<PageData>>,
+    namespace: Option<Box<NamespaceName>>,
     source: Option<Arc<dyn Error + Send + Sync>>,
 }
 
@@ -63,6 +69,7 @@ impl Problem {
             excess: None,
             is_guess: false,
             for_page: None,
+            namespace: None,
             source: None,
         }
     }
@@ -96,6 +103,12 @@ impl Problem {
     pub(crate) fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
         self.source = Some(Arc::new(source));
         self
+    }
+
+    /// Adds the namespace that the request was for, which is only logged.
+    #[must_use]
+    pub(crate) fn in_namespace(self, namespace: &NamespaceName) -> Self {
+        Self { namespace: Some(Box::new(namespace.clone())), ..self }
     }
 
     /// After how many seconds the client may try again, if that can help.

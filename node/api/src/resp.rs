@@ -13,9 +13,12 @@ mod transaction;
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::poll_immediate;
 use stint_telemetry::metrics::RespMetrics;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -27,6 +30,7 @@ pub use self::session::Commands;
 use self::session::Session;
 pub use self::transaction::TransactionMemory;
 use crate::http::server::LostConnections;
+use crate::problem::SLOW;
 use crate::tls::Handshakes;
 
 /// How many bytes a connection reads at once, and how many it collects before it writes.
@@ -57,21 +61,23 @@ impl RespServer {
     /// Serves connections until the node stops. Commands that were read by then are still answered.
     pub async fn serve(self, listener: TcpListener) {
         let (server, mut connections) = (Arc::new(self), JoinSet::new());
+        let mut reporting = pin!(server.lost.report());
         loop {
             tokio::select! {
                 accepted = listener.accept() => match accepted {
                     Ok((stream, peer)) if connections.len() < server.max_connections => {
                         connections.spawn(Arc::clone(&server).connect(stream, peer));
                     }
-                    Ok(_) => server.lost.over_limit.increment(1),
+                    Ok(_) => server.lost.note_over_limit(),
                     Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
-                    Err(_) => {
-                        server.lost.not_accepted.increment(1);
+                    Err(error) => {
+                        server.lost.note_not_accepted(&error);
                         sleep(ACCEPT_RETRY_DELAY).await;
                     }
                 },
                 // Reap finished tasks. A connection's error doesn't affect the server.
                 Some(_) = connections.join_next() => {}
+                never = &mut reporting => match never {},
                 () = server.stopping.cancelled() => break,
             }
         }
@@ -103,8 +109,14 @@ impl RespServer {
         tokio::pin!(too_late, stopping);
         while session.is_open() {
             let sampled = if input.is_empty() { None } else { RespMetrics::start_sample() };
-            let used = answer(&mut session, &input, &mut output).await;
+            let (used, waited) = timed(pin!(answer(&mut session, &input, &mut output))).await;
             input.drain(..used);
+            let has_failed = session.take_failure();
+            // A command that has failed is counted and logged already.
+            if let Some(waited) = waited.filter(|_| !has_failed) {
+                // The answers are still sent, because the client may have closed only its own side.
+                session.note_wait(waited, waited >= SLOW && has_closed(&mut stream, &mut input));
+            }
             if !output.is_empty() {
                 if let Some(began) = sampled {
                     self.commands.metrics.duration.record(began.elapsed());
@@ -132,6 +144,27 @@ impl RespServer {
         }
         Ok(())
     }
+}
+
+/// The result of `work`, and how long it took if it had to wait. Answers from memory don't read the clock.
+async fn timed(mut work: impl Future<Output = usize> + Unpin) -> (usize, Option<Duration>) {
+    if let Some(done) = poll_immediate(&mut work).await {
+        return (done, None);
+    }
+    let began = Instant::now();
+    (work.await, Some(began.elapsed()))
+}
+
+/// Whether the client has closed the connection. Commands that it has sent before are added to `input`. If they fill
+/// the buffer, the client is taken to be there.
+fn has_closed(stream: &mut (impl AsyncRead + Unpin), input: &mut Vec<u8>) -> bool {
+    while input.len() < BUFFER {
+        match stream.read_buf(input).now_or_never() {
+            Some(Ok(1..)) => {}
+            end => return end.is_some(),
+        }
+    }
+    false
 }
 
 /// Answers complete commands until `output` is full. Returns how many bytes of `input` they took.

@@ -30,6 +30,8 @@ use super::known_people::KnownPeople;
 const CACHED_FOR: Duration = Duration::from_secs(1);
 /// The maximum number of cached keys.
 const MAX_CACHED: usize = 10_000;
+/// How many revoked or expired keys are remembered, to name them in the log.
+const MAX_ENDED: usize = 1_000;
 /// The limit on concurrent database lookups of uncached API keys, because anybody can send made-up keys.
 const UNKNOWN_LOOKUPS: usize = 2;
 /// How often the use of a key is written to the database.
@@ -84,6 +86,8 @@ pub struct Checked {
 pub struct ManageKeys {
     store: Arc<dyn KeyStore>,
     known: Cache<ApiKeyHash, (Arc<Identity>, Duration)>,
+    /// The senders of keys that were refused because they are revoked or expired.
+    ended: Cache<ApiKeyHash, Arc<Identity>>,
     unknown_lookups: Semaphore,
     /// The times of last use that aren't written to the database yet, by key ID.
     used: Mutex<HashMap<i64, UnixMs>>,
@@ -161,6 +165,12 @@ impl IdentifyCallers {
         self.configured(hash).or_else(|| self.keys.as_ref()?.cached(hash))
     }
 
+    /// Who had this API key, after it was refused. `None` if it never worked, as far as this node knows.
+    pub fn former_sender(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
+        let removed = self.configured.file.as_ref().and_then(|file| file.find_removed(hash));
+        removed.or_else(|| self.keys.as_ref()?.ended.get(&hash))
+    }
+
     fn configured(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
         if self.configured.admin.is_some_and(|admin| admin.0.ct_eq(&hash.0).into()) {
             return Some(Arc::clone(&self.admin));
@@ -176,7 +186,16 @@ impl IdentifyCallers {
 impl ManageKeys {
     pub fn new(store: Arc<dyn KeyStore>, audit: AuditLog, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> Self {
         let unknown_lookups = Semaphore::new(UNKNOWN_LOOKUPS);
-        Self { store, known: Cache::new(MAX_CACHED), unknown_lookups, used: Mutex::default(), audit, clock, entropy }
+        Self {
+            store,
+            known: Cache::new(MAX_CACHED),
+            ended: Cache::new(MAX_ENDED),
+            unknown_lookups,
+            used: Mutex::default(),
+            audit,
+            clock,
+            entropy,
+        }
     }
 
     fn cached(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
@@ -207,13 +226,19 @@ impl ManageKeys {
 
     async fn working(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let at = self.now();
-        Ok(self.store.find_key(hash).await?.filter(|record| record.expires_at.is_none_or(|expiry| at < expiry)))
+        match self.store.find_key(hash).await? {
+            Some(record) if record.revoked_at.is_some() || record.expires_at.is_some_and(|expiry| expiry <= at) => {
+                self.ended.insert(hash, Arc::new(record.into()));
+                Ok(None)
+            }
+            found => Ok(found),
+        }
     }
 
     /// Why this key no longer works. Whoever has the key may know that.
     pub async fn end_of(&self, hash: ApiKeyHash) -> Result<Option<KeyEnd>, StoreError> {
         let _permit = self.unknown_lookups.acquire().await;
-        let Some(key) = self.store.find_any_key(hash).await? else { return Ok(None) };
+        let Some(key) = self.store.find_key(hash).await? else { return Ok(None) };
         let expired = key.expires_at.filter(|expiry| *expiry <= self.now()).map(KeyEnd::Expired);
         Ok(key.revoked_at.map(KeyEnd::Revoked).or(expired))
     }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use quick_cache::sync::Cache;
 use serde::{Deserialize, Serialize};
 use stint_model::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
 use stint_model::domain::identity::{Identity, Namespaces};
@@ -20,6 +21,9 @@ use stint_tasks::watched_files::{Settled, WatchedFiles};
 
 use stint_telemetry::metrics::KeyMetrics;
 
+/// How many keys that have left the file are remembered, to name them in the log.
+const MAX_REMOVED: usize = 1_000;
+
 type Keys = HashMap<ApiKeyHash, Arc<Identity>>;
 
 /// The keys in a file.
@@ -27,6 +31,7 @@ type Keys = HashMap<ApiKeyHash, Arc<Identity>>;
 pub struct KeysFile {
     path: PathBuf,
     keys: RwLock<Keys>,
+    removed: Cache<ApiKeyHash, Arc<Identity>>,
 }
 
 /// A line of the file.
@@ -59,7 +64,8 @@ impl KeysFile {
     /// # Errors
     /// [`KeysFileError`], which names the first invalid line.
     pub fn open(path: &Path) -> Result<Self, KeysFileError> {
-        Ok(Self { path: path.to_owned(), keys: RwLock::new(parse(path, std::fs::read_to_string(path))?) })
+        let keys = RwLock::new(parse(path, std::fs::read_to_string(path))?);
+        Ok(Self { path: path.to_owned(), keys, removed: Cache::new(MAX_REMOVED) })
     }
 
     /// Creates a key, and adds its hash to the file. Creates the file if it doesn't exist.
@@ -97,6 +103,11 @@ impl KeysFile {
         self.keys.read().get(&hash).cloned()
     }
 
+    /// Finds a key that has left the file since the start.
+    pub(crate) fn find_removed(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
+        self.removed.get(&hash)
+    }
+
     /// Follows the changes of the file; never returns.
     pub async fn watch(self: Arc<Self>, metrics: KeyMetrics) {
         let mut file = WatchedFiles::new(vec![self.path.clone()], u64::MAX);
@@ -117,6 +128,9 @@ impl KeysFile {
         match keys {
             Ok(keys) => {
                 let count = keys.len();
+                for (hash, sender) in self.keys.read().iter().filter(|(hash, _)| !keys.contains_key(hash)) {
+                    self.removed.insert(*hash, Arc::clone(sender));
+                }
                 *self.keys.write() = keys;
                 tracing::info!(keys = count, "read the file of API keys");
             }

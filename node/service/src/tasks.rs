@@ -92,7 +92,9 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
         monitor.note(&outcome);
         let rest = match outcome {
             Ok(Indexed { cost: 0, .. }) => {
-                is_failing &= skipped > 0;
+                if skipped == 0 && std::mem::take(&mut is_failing) {
+                    tracing::info!("new links are added to the search index again");
+                }
                 (waiting, skipped) = (0, 0);
                 if last_work.elapsed() < Duration::from_mins(1) { INDEX_LINKS_EVERY } else { INDEX_IDLE_EVERY }
             }

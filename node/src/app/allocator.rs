@@ -18,9 +18,7 @@ use stint_api::http::server::{self, bind};
 use stint_config::Config;
 use stint_model::domain::periods::period_at;
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::spawn::Spawn;
 use stint_service::health::{Allocators, Health};
-use stint_service::tasks;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool_metrics};
 
@@ -125,7 +123,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
             let component = Arc::new(Allocators::new(Arc::clone(&member) as _));
             let health = Health::new(vec![component]);
             let admin_address = frontend.serve_admin(admin_listener, &registry, health, None, runtime)?;
-            background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
+            super::start_telemetry(&background, registry);
             (admin_address, Front::Admin(Box::new(frontend)))
         }
         Bound::Node(ports) => {

@@ -86,10 +86,10 @@ pub(super) fn configured_keys(config: &Config) -> anyhow::Result<ConfiguredKeys>
     Ok(ConfiguredKeys { admin: config.auth.admin_key.as_ref().map(|key| ApiKeyHash::of(key.expose())), file })
 }
 
-fn start_failure_log(registry: &Registry, background: &Tasks) -> Arc<Failures> {
+fn start_failure_log(registry: &Registry, background: &Tasks, allocator: Arc<dyn Allocator>) -> Arc<Failures> {
     let failures = Arc::new(Failures::new(registry));
     let (reported, stop) = (Arc::clone(&failures), background.stopping());
-    background.start("failure log", async move { reported.report(stop).await });
+    background.start("failure log", async move { reported.report(&*allocator, stop).await });
     failures
 }
 
@@ -109,7 +109,7 @@ pub(super) fn id_api(
     let IdParts { allocator, registry, background, .. } = parts;
     let namespaces: Arc<dyn NamespaceSource> = parts.namespaces.clone();
     runtime.traces.count_dropped_in(registry.loss(Loss::Spans));
-    let failures = start_failure_log(registry, background);
+    let failures = start_failure_log(registry, background, Arc::clone(&allocator));
     let key_metrics = KeyMetrics::new(registry);
     if let Some(file) = parts.keys.file.clone() {
         background.start_endless("keys file", file.watch(key_metrics.clone()));

@@ -19,10 +19,8 @@ use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::link_store::FenceStore;
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_model::ports::spawn::Spawn;
 use stint_service::fence::{check_code_key, check_raft_lane};
 use stint_service::keys::ConfiguredKeys;
-use stint_service::tasks;
 use stint_service::tiers::Tiers;
 use stint_storage::sqlite::{READERS, SqliteStore};
 use stint_tasks::lifecycle::Tasks;
@@ -239,7 +237,7 @@ fn start_ids(
 }
 
 fn start_housekeeping(background: &Tasks, registry: &Registry, raft_metrics: MemberMetrics, group: &Arc<Group>) {
-    background.start("metrics upkeep", tasks::fold_metrics(registry.clone(), background.stopping()));
+    super::start_telemetry(background, registry.clone());
     group.use_calendar(period_at);
     let kept = Arc::clone(group);
     background.start_endless("allocator upkeep", async move { kept.keep_up().await });

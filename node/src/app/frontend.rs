@@ -120,12 +120,12 @@ impl Ports {
         runtime: &Runtime,
     ) -> anyhow::Result<Frontend> {
         let mut frontend = self.frontend;
-        let lost = || LostConnections::new(registry, Loss::Connections);
+        let lost = |port| LostConnections::new(registry, Loss::Connections, port);
         if let Some(mut port) = self.https {
             let tls = port.start_tls(&frontend.servers, registry, runtime);
-            frontend.serve(HTTPS_PORT, port.listener, router.clone(), tls, lost())?;
+            frontend.serve(HTTPS_PORT, port.listener, router.clone(), tls, lost("https"))?;
         }
-        frontend.serve("public port", self.listener, router, None, lost())?;
+        frontend.serve("public port", self.listener, router, None, lost("http"))?;
         frontend.serve_admin(
             self.admin_listener,
             registry,
@@ -147,7 +147,7 @@ impl Ports {
                 transactions: TransactionMemory::new(registry.loss(Loss::Requests)),
             };
             let (deadline, stopping) = (frontend.deadline, api.stopping.clone());
-            let server = RespServer { commands, tls, max_connections, lost: lost(), timeout, deadline, stopping };
+            let server = RespServer { commands, tls, max_connections, lost: lost("resp"), timeout, deadline, stopping };
             frontend.servers.start(RESP_PORT, server.serve(listener));
         }
         Ok(frontend)
@@ -214,7 +214,7 @@ impl Frontend {
             listener,
             admin::router(admin).into(),
             None,
-            LostConnections::new(registry, Loss::AdminConnections),
+            LostConnections::new(registry, Loss::AdminConnections, "admin"),
         )
     }
 

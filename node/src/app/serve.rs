@@ -24,10 +24,8 @@ use stint_id_sources::raft::RaftIds;
 use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::ports::coordination::{Allocator, Availability};
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::spawn::Spawn;
 use stint_service::fence::skip_ahead;
 use stint_service::health::{Allocators, Component, Health, IdReadiness};
-use stint_service::tasks;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 
@@ -158,8 +156,7 @@ pub(super) fn start_ids_only(
 /// The node's name in the allocators' records: `hostname:port`. The listen address is no use, because in containers it
 /// is `0.0.0.0` on every node.
 pub(super) fn label(ports: &Ports) -> String {
-    let system = rustix::system::uname();
-    format!("{}:{}", system.nodename().to_string_lossy(), ports.address.port())
+    super::node_name(ports.address.port())
 }
 
 impl ServeNode {
@@ -175,7 +172,7 @@ impl ServeNode {
         let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
         let https_address = ports.https_address;
         let frontend = ports.open(router, api, &registry, runtime)?;
-        background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
+        super::start_telemetry(&background, registry);
         Ok(Self { address, https_address, admin_address, public_url, frontend, background })
     }
 

@@ -198,11 +198,13 @@ impl TaskMonitor {
         self.note_error(None);
     }
 
-    /// Notes an outcome, and logs the first of several failures in a row.
+    /// Notes an outcome. Logs the first of several failures in a row, and the success after them.
     pub fn note_and_log<T, E: Error + 'static>(&self, outcome: &Result<T, E>, was_failing: &mut bool) {
         self.note(outcome);
-        if let (Err(error), false) = (outcome, std::mem::replace(was_failing, outcome.is_err())) {
-            tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job);
+        match (outcome, std::mem::replace(was_failing, outcome.is_err())) {
+            (Err(error), false) => tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job),
+            (Ok(_), true) => tracing::info!("can {} again", self.job),
+            _ => {}
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The log: structured events on stderr, with a filter that can be changed while the process runs.
 
 mod queue;
+mod slow_statements;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, IsTerminal, Write as _};
@@ -22,6 +23,8 @@ use stint_config::{LogConfig, LogFilter, LogFormat};
 use stint_model::domain::warning::Warning;
 
 use self::queue::{Queue, QueueWriter};
+use self::slow_statements::SlowStatements;
+pub use self::slow_statements::report_slow_statements;
 
 /// The target of the lines about administrative changes, by which log collectors select them.
 pub const AUDIT_TARGET: &str = "stint::service::audit";
@@ -140,7 +143,10 @@ where
         fmt::layer().json().flatten_event(true).with_writer(writer).boxed()
     };
     let (filter, handle) = reload::Layer::new(config.filter.targets());
-    (Registry::default().with(filter).with(lines), LogLevel { handle, filter: Arc::new(config.filter.clone().into()) })
+    (
+        Registry::default().with(filter).with(SlowStatements).with(lines),
+        LogLevel { handle, filter: Arc::new(config.filter.clone().into()) },
+    )
 }
 
 impl LogLevel {

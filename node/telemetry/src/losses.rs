@@ -128,13 +128,6 @@ impl LossTracker {
         if episode.last_second.elapsed() >= Duration::from_secs(1) {
             episode.seconds += 1;
             episode.last_second = Instant::now();
-            // The doctor may get no connection either, so the log must tell.
-            if episode.seconds == MIN_SECONDS && matches!(loss, Loss::Connections | Loss::AdminConnections) {
-                tracing::warn!(
-                    what = loss.name(),
-                    "new connections are closed, because http.max_connections is reached"
-                );
-            }
         }
     }
 }

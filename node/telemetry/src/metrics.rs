@@ -3,6 +3,7 @@
 //! Each node has its own registry instead of a global recorder, so that a test process can run several nodes. Handles
 //! are registered once and kept, because a lookup for each request would cost more than counting.
 
+mod abandoned;
 mod admin;
 mod cache;
 mod certificate;
@@ -24,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
 use std::sync::Arc;
 
+pub use abandoned::{AbandonedRequests, Port};
 pub use admin::AdminMetrics;
 pub use cache::{CacheMetrics, CacheReads};
 pub use clicks::ClickMetrics;
@@ -120,6 +122,12 @@ impl Registry {
             process.update();
         }
         ProcessMetrics::correct_types(&self.handle().render())
+    }
+
+    pub(crate) fn count_stall(&self, stall: std::time::Duration) {
+        if let Some(process) = &self.process {
+            process.count_stall(stall);
+        }
     }
 
     /// Adds raw histogram samples to their buckets. Until this is called, they take more and more memory.

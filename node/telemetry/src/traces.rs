@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use http::HeaderValue;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_rustls::HttpsConnectorBuilder;
 use hyper_util::client::legacy::Client;
@@ -21,7 +22,7 @@ use opentelemetry::trace::{
     Span as _, SpanBuilder, SpanContext, SpanId, SpanKind, Status, TraceContextExt as _, TraceFlags, TraceId,
     TraceState, Tracer as _, TracerProvider as _,
 };
-use opentelemetry::{Context, KeyValue};
+use opentelemetry::{Context, Key, KeyValue};
 use opentelemetry_http::{HttpClient, HttpError, Request, Response};
 use opentelemetry_otlp::{SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
@@ -36,6 +37,8 @@ use self::queue::Queue;
 
 /// How long the collector may take for a batch of spans.
 const EXPORTED_WITHIN: Duration = Duration::from_secs(5);
+
+const INSTANCE: Key = Key::from_static_str("service.instance.id");
 
 /// The largest response of a collector, in bytes.
 const MAX_RESPONSE: usize = 64 << 10;
@@ -65,12 +68,12 @@ pub struct RequestSpan {
 }
 
 impl Traces {
-    /// Starts sending the node's spans to the configured collector, if there is one. This must be called within the
-    /// Tokio runtime.
+    /// Starts sending the node's spans to the configured collector, if there is one. `instance` names the node. This
+    /// must be called within the Tokio runtime.
     ///
     /// # Errors
     /// [`TracesError`] if the endpoint is invalid, or if there are no root certificates for TLS.
-    pub fn start(config: &TraceConfig, role: &'static str) -> Result<Self, TracesError> {
+    pub fn start(config: &TraceConfig, role: &'static str, instance: String) -> Result<Self, TracesError> {
         let Some(url) = config.url() else { return Ok(Self::default()) };
         let service = config.service_name.clone().unwrap_or_else(|| "stint".to_owned());
         let exporter = SpanExporter::builder()
@@ -80,8 +83,13 @@ impl Traces {
             .with_timeout(EXPORTED_WITHIN)
             .build()
             .map_err(|error| TracesError(error.into()))?;
-        let attributes =
-            [KeyValue::new("service.version", env!("CARGO_PKG_VERSION")), KeyValue::new("stint.role", role)];
+        // The builder reads `OTEL_RESOURCE_ATTRIBUTES`, which may name the instance already.
+        let instance = Resource::builder().build().get(&INSTANCE).unwrap_or_else(|| instance.into());
+        let attributes = [
+            KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
+            KeyValue::new(INSTANCE, instance),
+            KeyValue::new("stint.role", role),
+        ];
         // If a request arrives with a trace, the caller has decided whether to keep it. Of the other traces, one in
         // `one_in` is kept.
         let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(1.0 / f64::from(config.one_in.max(1)))));
@@ -105,7 +113,13 @@ impl Traces {
     }
 
     /// Begins the span of a request to `route`. If the request arrived with a trace, the span belongs to that trace.
-    pub fn begin(&self, method: &'static str, route: &str, parent: Option<TraceContext>) -> RequestSpan {
+    pub fn begin(
+        &self,
+        method: &'static str,
+        route: &str,
+        id: &HeaderValue,
+        parent: Option<TraceContext>,
+    ) -> RequestSpan {
         let Some(started) = &self.0 else { return RequestSpan { span: None, context: parent } };
         let builder =
             SpanBuilder::from_name(format!("{method} {route}")).with_kind(SpanKind::Server).with_attributes([
@@ -116,7 +130,10 @@ impl Traces {
         // parent.
         let parent_context =
             parent.as_ref().map_or_else(Context::new, |parent| Context::new().with_remote_span_context(remote(parent)));
-        let span = started.tracer.build_with_context(builder, &parent_context);
+        let mut span = started.tracer.build_with_context(builder, &parent_context);
+        if span.is_recording() {
+            span.set_attribute(KeyValue::new("stint.request_id", id.to_str().unwrap_or_default().to_owned()));
+        }
         let own = span.span_context();
         let context = TraceContext::new(
             u128::from_be_bytes(own.trace_id().to_bytes()),
@@ -143,6 +160,16 @@ impl RequestSpan {
     /// The trace context for everything that is done for the request.
     pub const fn context(&self) -> Option<&TraceContext> {
         self.context.as_ref()
+    }
+
+    /// Notes why the request didn't succeed, such as `quota-reached`. `is_error` is for the server's own failures.
+    pub fn note_cause(&mut self, cause: &'static str, is_error: bool) {
+        let Some(span) = &mut self.span else { return };
+        span.set_attribute(KeyValue::new("stint.problem", cause));
+        if is_error {
+            span.set_attribute(KeyValue::new("error.type", cause));
+            span.set_status(Status::error(""));
+        }
     }
 
     /// Ends the span of a request that was answered with `status`.

@@ -1,11 +1,13 @@
 //! The accidents of an ordinary day in a fleet: a sick node, a dump, a wrong setting.
 
 mod diagnosis;
+mod giving_up;
 mod half_restored;
 mod large_rows;
 mod losses;
 mod one_node;
 mod postgres;
+mod refused_services;
 mod resets;
 mod retention;
 mod stuck_log;

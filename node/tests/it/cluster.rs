@@ -11,6 +11,7 @@ mod older_data;
 mod rpc;
 mod settings;
 mod sickness;
+mod story;
 mod tls;
 mod windows;
 

@@ -145,7 +145,7 @@ async fn while_a_dependency_is_down_the_log_has_the_first_failure_and_a_count() 
     // Clients receive up to three reasons: nothing was done, it may have been done, or no ID arrived in time.
     let logged_alone = errors().iter().filter(|more| more.is_none()).count();
     assert!((1..=3).contains(&logged_alone), "{}", cluster.log("serve-1"));
-    cluster.wait_for_log("serve-1", &["INFO", "recovered after"]).await;
+    cluster.wait_for_log("serve-1", &["INFO", "recovered after", "first_at", "last_at"]).await;
 }
 
 #[tokio::test]

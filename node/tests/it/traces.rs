@@ -34,6 +34,7 @@ async fn a_request_adds_a_span_to_its_trace_without_code_or_url() {
     let (url, kept) = collector().await;
     let node = TestNode::start_with(&[("trace.endpoint", &url), ("trace.one_in", "1")]).await;
     node.client().create(&json!({ "url": "https://secret.example/", "alias": "zebra1" })).await;
+    assert_eq!(node.visitor().get_with("/zebra2", &[("x-request-id", "lost-visitor")]).await.status, 404);
     for flags in ["01", "00"] {
         let trace = TRACE.replace('4', if flags == "01" { "4" } else { "5" });
         let parent = format!("00-{trace}-00f067aa0ba902b7-{flags}");
@@ -47,7 +48,11 @@ async fn a_request_adds_a_span_to_its_trace_without_code_or_url() {
     assert!(contains(&sent, b"POST /api/v1/links"), "a request without a traceparent starts a trace");
     assert!(contains(&sent, &0x00f0_67aa_0ba9_02b7_u64.to_be_bytes()), "the caller's span is its parent");
     assert!(contains(&sent, b"rojo=00f067aa0ba902b7"), "the tracestate of other systems is passed on");
-    assert!(!contains(&sent, b"zebra1") && !contains(&sent, b"secret.example"));
+    for attribute in ["stint.request_id", "lost-visitor", "link-not-found", "service.instance.id"] {
+        assert!(contains(&sent, attribute.as_bytes()), "{attribute}");
+    }
+    assert!(!contains(&sent, b"error.type"), "a 404 is no failure of the server");
+    assert!(!contains(&sent, b"zebra") && !contains(&sent, b"secret.example"));
     let unsampled = number(&TRACE.replace('4', "5"));
     assert!(!contains(&sent, &unsampled), "the caller decided not to record this trace");
 }

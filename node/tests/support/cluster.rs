@@ -187,6 +187,19 @@ impl Cluster {
         eventually(&format!("a line with {texts:?} from {name}"), || async { self.log(name).lines().any(has) }).await;
     }
 
+    /// The lines of a process's log that contain `text`, as JSON.
+    pub(crate) fn lines(&self, name: &str, text: &str) -> Vec<Value> {
+        let log = self.log(name);
+        log.lines().filter(|line| line.contains(text)).filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+
+    /// Waits until a process has logged a line that contains all these texts, and returns the first such line.
+    pub(crate) async fn line(&self, name: &str, texts: &[&str]) -> Value {
+        self.wait_for_log(name, texts).await;
+        let has_all = |line: &Value| texts.iter().all(|text| line.to_string().contains(text));
+        self.lines(name, texts[0]).into_iter().find(has_all).expect("the line is JSON")
+    }
+
     /// Runs `stint cluster …` with the addresses of all allocators.
     pub(crate) async fn command(&self, arguments: &[&str]) -> Output {
         let allocators = self.allocators();

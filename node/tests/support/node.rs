@@ -102,7 +102,7 @@ pub(crate) async fn open(dir: &Path, settings: &[(&'static str, &str)], repair: 
         clock: Arc::new(SystemClock),
         entropy: Arc::new(OsEntropy),
         log_level,
-        traces: Traces::start(&config.trace, "dev")?,
+        traces: Traces::start(&config.trace, "dev", "test".to_owned())?,
         manual: *MANUAL,
     };
     start_dev(&config, repair, runtime).await

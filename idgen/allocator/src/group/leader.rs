@@ -97,13 +97,17 @@ impl Group {
     /// quorum, the metrics still contain the last leader.
     pub(super) fn is_led(&self, metrics: &RaftMetrics<TypeConfig>) -> bool {
         let is_alone = metrics.membership_config.voter_ids().nth(1).is_none();
-        let silence = if metrics.current_leader == Some(metrics.id) {
+        metrics.running_state.is_ok()
+            && (is_alone || self.since_contact(metrics).is_some_and(|silence| silence < self.scaled(CONTACT_TIMEOUT)))
+    }
+
+    /// How long this member hasn't heard from a leader, or as the leader from a quorum.
+    pub(super) fn since_contact(&self, metrics: &RaftMetrics<TypeConfig>) -> Option<Duration> {
+        if metrics.current_leader == Some(metrics.id) {
             metrics.last_quorum_acked.as_ref().map(|acked| acked.elapsed())
         } else {
             self.leader_heard.lock().map(|heard| heard.elapsed())
-        };
-        metrics.running_state.is_ok()
-            && (is_alone || silence.is_some_and(|silence| silence < self.scaled(CONTACT_TIMEOUT)))
+        }
     }
 
     /// Records a request for this member's vote. If the candidate has a longer log, or an equal log and a higher

@@ -155,6 +155,7 @@ impl Group {
         // The new leader needs the votes of a majority.
         self.check_majority(&self.future_voters()).await?;
         let to = self.successor(to).await?;
+        tracing::info!(to, "handing over the leadership, as requested or before a stop");
         self.raft.trigger().transfer_leader(to).await.map_err(|_| self.no_leader())?;
         let began = Instant::now();
         let within = self.scaled(TRANSFER_TIMEOUT) + self.write_time().min(STALLED_AFTER) * WRITES_PER_ELECTION;

@@ -17,8 +17,12 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const NAMESPACES_AT_ONCE: usize = 100;
 
 impl Group {
-    /// Updates the metrics; never returns.
+    /// Updates the metrics, and logs changes of the leader and of the disk's speed; never returns.
     pub async fn report(&self, metrics: &MemberMetrics) {
+        tokio::join!(self.update_metrics(metrics), self.log_changes());
+    }
+
+    async fn update_metrics(&self, metrics: &MemberMetrics) {
         let mut ticks = interval(REPORT_INTERVAL);
         let mut term = None;
         loop {
@@ -90,6 +94,9 @@ impl Group {
                     paused,
                     "a namespace is paused: see \"Resume a namespace\" in docs/running/backup.md"
                 );
+            }
+            if let Some(namespace) = logged.difference(&now_paused).next() {
+                tracing::info!(%namespace, paused = now_paused.len(), "a namespace is no longer paused");
             }
             logged = now_paused;
         }

@@ -6,6 +6,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, timeout};
 
 use super::Group;
+use super::chronicle::SilenceLog;
 use super::survey::Answers;
 use crate::ports::coordination::Condition;
 use crate::rpc::Standing;
@@ -32,6 +33,7 @@ pub(super) struct MissedAnswers {
 impl Group {
     /// Watches the members. Returns only if this member must stop, with the reason.
     pub(crate) async fn watch_members(&self) -> String {
+        let mut silences = SilenceLog::default();
         loop {
             let answers = self.survey.ask().await;
             if let Err(why) = self.check_history(&answers) {
@@ -43,6 +45,8 @@ impl Group {
             self.note_progress();
             self.note_leadership();
             self.note_missed_answer(&answers);
+            let answered = answers.iter().map(|(&member, answer)| (member, answer.is_some())).collect();
+            silences.observe(self.clock.monotonic(), &answered);
             let mut standings = answers.values().flatten().map(|hello| hello.standing).chain([self.standing()]);
             let is_calm = standings.all(|standing| standing == Standing::Whole) && self.leader().is_some();
             let _ = timeout(if is_calm { CALM_INTERVAL } else { ALERT_INTERVAL }, self.distrusted.notified()).await;
@@ -59,9 +63,6 @@ impl Group {
         }
         missed.count = missed.count.saturating_add(1);
         missed.despite_heartbeats = if is_heard { missed.despite_heartbeats.saturating_add(1) } else { 0 };
-        if let Some(leader) = silent.filter(|_| missed.count == MAX_MISSED_ANSWERS) {
-            tracing::warn!(leader, "the leader doesn't answer this member's calls");
-        }
     }
 
     fn note_progress(&self) {

@@ -3,16 +3,23 @@
 //!
 //! Small requests and answers aren't charged, so redirects, IDs and new links work even if the memory budget is used
 //! up. The limit on connections bounds their memory.
+//!
+//! The account also knows the request's API key, and since when the sender waits for the server, for the log.
 
 use std::cell::{Cell, RefCell};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
-use stint_model::domain::access::OwnerId;
+use stint_model::domain::identity::Identity;
 use stint_tasks::shares::{Busy, Party, Share, Shares};
+use tokio::task::futures::TaskLocalFuture;
+
+use crate::problem::Key;
 
 /// A request body up to this [`weight`] isn't charged to its sender. That is about 4 KiB of JSON.
 const FREE_WEIGHT: usize = 16 << 10;
@@ -27,10 +34,21 @@ tokio::task_local! {
 }
 
 /// The sender of the current request, and the memory that was charged for the request's body.
-struct Account {
+pub(super) struct Account {
     party: Cell<Party>,
     charged: Cell<usize>,
     shares: RefCell<Vec<Share>>,
+    key: RefCell<Key>,
+    waiting_since: Cell<Option<Duration>>,
+}
+
+/// What a request's account knows when its handler has ended.
+pub(super) struct Closed {
+    /// The API key's owner if the handler has called [`identify`], or else the stranger.
+    pub(super) party: Party,
+    pub(super) key: Key,
+    /// The monotonic time since when the sender has waited for the server. `None` if the wait is the sender's own doing.
+    pub(super) waiting_since: Option<Duration>,
 }
 
 /// A response body that is sent in small frames. Its memory stays charged until the last frame is sent.
@@ -46,17 +64,42 @@ pub(super) fn weight(bytes: &[u8]) -> usize {
     bytes.iter().map(|byte| if matches!(byte, b'"' | b'&') { 36 } else { 4 }).sum()
 }
 
-/// Runs a request's handler with a task-local [`Account`], which tracks the request's memory. Returns the handler's
-/// output and the sender: the API key's owner if the handler has called [`identify`], or else `stranger`.
-pub(super) fn open<F: Future>(stranger: Party, handler: F) -> impl Future<Output = (F::Output, Party)> {
-    let account = Account { party: stranger.into(), charged: Cell::default(), shares: RefCell::default() };
-    ACCOUNT.scope(account, futures_util::FutureExt::map(handler, |output| (output, party())))
+/// Runs a request's handler with a task-local [`Account`]. The request has arrived at the monotonic time `started`.
+pub(super) fn open<F: Future>(stranger: Party, started: Duration, handler: F) -> TaskLocalFuture<Account, F> {
+    let account = Account {
+        party: stranger.into(),
+        charged: Cell::default(),
+        shares: RefCell::default(),
+        key: RefCell::default(),
+        waiting_since: Some(started).into(),
+    };
+    ACCOUNT.scope(account, handler)
 }
 
-/// Records that the current request has a valid API key of this owner.
-pub(super) fn identify(owner: OwnerId) {
+/// Closes the account of a handler that has ended or is dropped, and frees its memory. `None` the second time.
+pub(super) fn close<F: Future>(handler: Pin<&mut TaskLocalFuture<Account, F>>) -> Option<Closed> {
+    let Account { party, key, waiting_since, .. } = handler.take_value()?;
+    Some(Closed { party: party.get(), key: key.into_inner(), waiting_since: waiting_since.get() })
+}
+
+/// Records that the current request has a valid API key or session.
+pub(super) fn identify(sender: Arc<Identity>) {
     // The task-local `ACCOUNT` is unset when a streaming response rechecks its API key after the handler has ended.
-    let _ = ACCOUNT.try_with(|account| account.party.set(Party::Owner(owner)));
+    let _ = ACCOUNT.try_with(|account| {
+        account.party.set(Party::Owner(sender.caller.owner));
+        account.key.replace(Key::Valid(sender));
+    });
+}
+
+/// Records that the current request's API key doesn't work. `former` is its sender, if it once did.
+pub(super) fn reject_key(former: Option<Arc<Identity>>) {
+    let _ = ACCOUNT.try_with(|account| account.key.replace(Key::invalid(former)));
+}
+
+/// Records since when the sender waits for the server. It is `None` while the body arrives, and for work that any
+/// stranger can make slow, such as checking a link's password.
+pub(super) fn set_waiting_since(since: Option<Duration>) {
+    let _ = ACCOUNT.try_with(|account| account.waiting_since.set(since));
 }
 
 /// The sender of the current request. Only its handler can call this.
@@ -69,7 +112,7 @@ pub fn charge_body(memory: &Shares, weight: usize) -> Result<(), Busy> {
     if weight <= FREE_WEIGHT {
         return Ok(());
     }
-    ACCOUNT.with(|Account { party, charged, shares }| {
+    ACCOUNT.with(|Account { party, charged, shares, .. }| {
         // The settings may allow a body above the sender's memory limit, so the charge is capped at that limit.
         let wanted = weight.next_multiple_of(FREE_WEIGHT).min(memory.size_of(party.get()) as usize);
         if wanted > charged.get() {
@@ -125,6 +168,7 @@ impl HttpBody for SmallFrames {
 #[cfg(test)]
 mod tests {
     use http_body_util::BodyExt as _;
+    use stint_model::domain::access::OwnerId;
     use stint_tasks::shares::Sizes;
 
     use super::*;
@@ -139,14 +183,16 @@ mod tests {
     async fn a_body_is_charged_to_its_sender_until_the_request_is_answered() {
         let memory = memory();
         let handler = async {
-            identify(OwnerId::ADMIN);
+            identify(Arc::new(Identity::admin()));
             charge_body(&memory, FREE_WEIGHT).unwrap();
             assert!(memory.try_take(OWNER, 150_000).is_ok(), "a small body is free");
             charge_body(&memory, 100_000).unwrap();
             charge_body(&memory, 1_000_000).unwrap();
             assert!(memory.try_take(OWNER, 1).is_err(), "a body that is larger than the share takes all of it");
         };
-        assert_eq!(open(Party::Stranger(None), handler).await.1, OWNER);
+        let mut handler = std::pin::pin!(open(Party::Stranger(None), Duration::ZERO, handler));
+        handler.as_mut().await;
+        assert_eq!(close(handler).unwrap().party, OWNER);
         assert!(memory.try_take(OWNER, 150_000).is_ok());
     }
 

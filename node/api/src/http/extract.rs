@@ -162,8 +162,9 @@ impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Authent
                 session.map(|(Checked { identity, .. }, Ticket { credential, .. })| Self { identity, credential })
             );
         };
-        let credential = Credential::key(ApiKeyHash::of(key));
-        let Checked { identity, .. } = identify(parts, api, &credential).await?.ok_or_else(unknown_key)?;
+        let key = ApiKeyHash::of(key);
+        let credential = Credential::key(key);
+        let Checked { identity, .. } = identify(parts, api, &credential).await?.ok_or_else(|| reject(api, key))?;
         Ok(Some(Self { identity, credential }))
     }
 }
@@ -178,8 +179,8 @@ impl FromRequestParts<Arc<IdApi>> for AuthenticatedForIds {
         let Some(key) = presented_key(&parts.headers)?.map(ApiKeyHash::of) else {
             return <Authenticated as FromRequestParts<_>>::from_request_parts(parts, api).await.map(Self);
         };
-        let identity = api.callers.identify_for_ids(key).await?.ok_or_else(unknown_key)?;
-        account::identify(identity.caller.owner);
+        let identity = api.callers.identify_for_ids(key).await?.ok_or_else(|| reject(api, key))?;
+        account::identify(Arc::clone(&identity));
         Ok(Self(Authenticated { identity, credential: Credential::key(key) }))
     }
 }
@@ -187,6 +188,12 @@ impl FromRequestParts<Arc<IdApi>> for AuthenticatedForIds {
 /// The error for an API key that doesn't work.
 pub fn unknown_key() -> Problem {
     Interruption::KeyEnded.into()
+}
+
+/// The same, for the key of the current request, which the log then names.
+fn reject(api: &IdApi, key: ApiKeyHash) -> Problem {
+    account::reject_key(api.callers.former_sender(key));
+    unknown_key()
 }
 
 /// Finds the session of the browser that sent the request, and who signed in. Other sites must not change anything on
@@ -204,7 +211,7 @@ pub(super) async fn find_session(parts: &Parts, api: &IdApi) -> Result<Option<(C
 async fn identify(parts: &Parts, api: &IdApi, credential: &Credential) -> Result<Option<Checked>, Problem> {
     let Some(checked) = api.callers.check(credential).await? else { return Ok(None) };
     let identity = &checked.identity;
-    account::identify(identity.caller.owner);
+    account::identify(Arc::clone(identity));
     if let Some(Sender(sender)) = parts.extensions.get::<Sender>()
         && is_about_one_link(parts)
         && !identity.caller.scopes.allow(Scope::Admin)

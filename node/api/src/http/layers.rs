@@ -1,5 +1,7 @@
 //! The layers around every request: its ID, its time limit, its metrics, its trace, and the body of an error.
 
+mod outcome;
+
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +21,8 @@ use stint_telemetry::failing::{Purpose, Work};
 use stint_telemetry::metrics;
 use stint_telemetry::traces::RequestSpan;
 
-use super::account;
+use self::outcome::Running;
+use super::account::{self, Closed};
 use super::error::{PROBLEM_JSON, Problem, ProblemKind, ShownProblem, Wording};
 use super::hosts;
 use super::html::message;
@@ -84,7 +87,7 @@ impl<'a> Exchange<'a> {
         let given = Some(request.headers())
             .filter(|headers| headers.keys().any(|name| matches!(name.as_str(), "x-request-id" | "traceparent")));
         let id = given.and_then(given_id).unwrap_or_else(|| api.request_ids.next());
-        let span = api.traces.begin(method.0, route, given.and_then(TraceContext::of_headers));
+        let span = api.traces.begin(method.0, route, &id, given.and_then(TraceContext::of_headers));
         Self { api, route, method, started, id, span }
     }
 
@@ -185,16 +188,13 @@ impl<'a> Layers<'a> {
     }
 
     /// Runs the handler, and completes its response.
-    pub(super) async fn around(self, handler: impl Future<Output = Response>) -> Response {
+    pub(super) async fn around(mut self, handler: impl Future<Output = Response>) -> Response {
         let (api, route) = (self.exchange.api, self.exchange.route);
         let limit = time_limit(api, route);
         // Pinned here, because each wrapping future would otherwise reserve space for the handler's future.
         let handler = pin!(handler);
-        let answered = account::open(self.stranger, tokio::time::timeout(limit, handler));
-        let (answered, party) = match self.exchange.span.context() {
-            Some(trace) => trace.clone().scope(answered).await,
-            None => answered.await,
-        };
+        let handler = pin!(account::open(self.stranger, self.exchange.started, tokio::time::timeout(limit, handler)));
+        let (answered, Closed { party, key, waiting_since }) = Running::new(&mut self.exchange, handler).finish().await;
         let mut response = answered.unwrap_or_else(|_| {
             count_timeout(api, route, self.exchange.method);
             timed_out(limit).into_response()
@@ -207,20 +207,28 @@ impl<'a> Layers<'a> {
                 charged => share = charged.unwrap_or_default(),
             }
         }
+        // Before the limit on guesses can replace the problem.
+        if let Some(problem) = response.extensions().get::<Problem>() {
+            self.exchange.note_refusal(&key, problem);
+        }
         if let Some(Sender(sender)) = self.sender
             && response.extensions().get::<Problem>().is_some_and(Problem::is_guess)
             && let Err(excess) = api.clients.limits.note_guess(sender).await
         {
             response = Problem::from(excess).into_response();
         }
+        let mut kind = None;
         if let Some(problem) = response.extensions_mut().remove::<Problem>() {
+            kind = Some(problem.kind());
             self.report(&problem, wording.as_ref(), &mut response);
         } else if let Some(ShownProblem(problem)) = response.extensions().get() {
+            kind = Some(problem.kind());
             api.failures.note(self.exchange.work(), problem, self.exchange.id(), self.exchange.span.context());
         } else if response.status().is_server_error() && !is_health_check(route) {
             api.failures.tracker.failed(self.exchange.work(), format!("the answer was {}", response.status()));
         }
         account::send_in_frames(&mut response, share);
+        self.exchange.note_answer(response.status(), kind, waiting_since);
         self.exchange.end(&mut response);
         response
     }

@@ -7,6 +7,7 @@
 
 mod connection;
 mod https;
+mod lost;
 mod own_wakes;
 #[cfg(test)]
 mod tests;
@@ -17,15 +18,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use metrics::Counter;
 use rustix::net::{self, AddressFamily, SocketType};
-use stint_telemetry::losses::Loss;
-use stint_telemetry::metrics::Registry;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::connection::Connections;
+pub use self::lost::LostConnections;
 use super::shortcut::Routes;
 use crate::tls::Handshakes;
 
@@ -44,21 +43,6 @@ pub struct ServerLimits {
     pub max_header_size: usize,
     /// The maximum number of open connections. Further connections are closed at once.
     pub max_connections: usize,
-}
-
-/// Counts the connections that a port can't serve.
-#[derive(Debug)]
-pub struct LostConnections {
-    pub(crate) over_limit: Counter,
-    /// See [`Loss::Accepts`].
-    pub(crate) not_accepted: Counter,
-}
-
-impl LostConnections {
-    /// `over_limit` is the kind of loss if the port has too many connections.
-    pub fn new(registry: &Registry, over_limit: Loss) -> Self {
-        Self { over_limit: registry.loss(over_limit), not_accepted: registry.loss(Loss::Accepts) }
-    }
 }
 
 /// A server that is listening.
@@ -164,25 +148,21 @@ async fn serve(
     mut stop: watch::Receiver<Option<Duration>>,
     cut_off: Arc<AtomicBool>,
 ) {
-    let (mut tasks, mut failing) = (JoinSet::new(), false);
+    let mut tasks = JoinSet::new();
+    let mut reporting = std::pin::pin!(connections.lost.report());
     let deadline = loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((stream, peer)) => {
-                    failing = false;
-                    connections.begin(stream, peer, &mut tasks);
-                }
+                Ok((stream, peer)) => connections.begin(stream, peer, &mut tasks),
                 // The client disconnected before it was accepted. This needs no pause.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
                 Err(error) => {
-                    connections.lost.not_accepted.increment(1);
-                    if !std::mem::replace(&mut failing, true) {
-                        tracing::warn!(%error, "connections can't be accepted; trying again");
-                    }
+                    connections.lost.note_not_accepted(&error);
                     tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 }
             },
             Some(_) = tasks.join_next() => {}
+            never = &mut reporting => match never {},
             deadline = stop_requested(&mut stop) => break deadline,
         }
     };

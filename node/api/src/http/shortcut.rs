@@ -154,7 +154,7 @@ impl ForIds {
         let headers = std::mem::take(request.headers_mut());
         let body = request.into_body();
         Box::pin(layers.around(async move {
-            account::identify(sender.caller.owner);
+            account::identify(sender.shared());
             let answer = match next_of {
                 Some(namespace) => ids::next::answer(api, &sender, &namespace, headers).await,
                 None => match read_json(api, &headers, Body::new(body)).await {

@@ -47,6 +47,14 @@ pub(super) fn time_limit(api: &IdApi, route: &str) -> Duration {
     LONG_ROUTES.iter().find(|(long, _)| route.starts_with(long)).map_or(usual, |(_, limit)| usual.max(*limit))
 }
 
+/// Whether requests to this route take seconds even on a healthy node, so that they are never slow.
+pub(super) fn takes_long(route: &str, method: &str) -> bool {
+    // A reset of statistics waits for the clicks that are on their way.
+    let is_reset =
+        matches!((method, route), ("DELETE", "/api/v1/links/{code}/stats") | ("POST", "/ui/links/{code}/reset"));
+    is_reset || LONG_ROUTES.iter().any(|(long, _)| route.starts_with(long))
+}
+
 impl FromRequestParts<Arc<Api>> for Deadline {
     type Rejection = Infallible;
 

@@ -1,34 +1,32 @@
 //! Logs requests that failed because of the server. While a dependency is down, all requests fail for the same reason:
 //! the first failure is logged immediately, the others are counted, and their number is logged every ten seconds.
+//! Slow requests and refused services are logged in the same way.
 
-use std::collections::HashMap;
-use std::time::Duration;
+use std::pin::pin;
 
 use metrics::Counter;
-use parking_lot::{Mutex, MutexGuard};
-use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::coordination::{Allocator, CoordinationError};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::trace::TraceContext;
 use stint_tasks::shares::Busy;
+use stint_telemetry::episodes::{Episodes, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{FailureTracker, Work};
 use stint_telemetry::losses::Loss;
 use stint_telemetry::metrics::Registry;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::refusals::Refusals;
+use super::waits::Waits;
 use super::{Problem, ProblemKind};
-
-/// How often the number of failed requests is logged.
-const INTERVAL: Duration = Duration::from_secs(10);
-/// How many causes are counted separately at the same time. Usually there are far fewer. All further causes are counted
-/// as one.
-const MAX_CAUSES: usize = 32;
 
 /// Deduplicates the log lines of server errors, by the problem's kind and detail. For a 503, the detail is a fixed text
 /// for each cause.
 #[derive(Debug)]
 pub struct Failures {
-    outages: Mutex<HashMap<(ProblemKind, String), Outage>>,
+    outages: Episodes<(ProblemKind, String)>,
+    pub(crate) waits: Waits,
+    pub(crate) refusals: Refusals,
     pub(crate) tracker: FailureTracker,
     /// See [`Loss::Requests`].
     crowded_out: Counter,
@@ -36,21 +34,12 @@ pub struct Failures {
     pub cut_off: Counter,
 }
 
-/// Requests that failed for the same cause, with less than ten seconds between them.
-#[derive(Debug, Default)]
-struct Outage {
-    /// How many failed requests were not logged yet.
-    unlogged: u64,
-    /// How many requests failed in total.
-    failed: u64,
-    /// Whether a request failed since the last report.
-    is_ongoing: bool,
-}
-
 impl Failures {
     pub fn new(registry: &Registry) -> Self {
         Self {
-            outages: Mutex::default(),
+            outages: Episodes::default(),
+            waits: Waits::new(registry),
+            refusals: Refusals::default(),
             tracker: registry.failures.clone(),
             crowded_out: registry.loss(Loss::Requests),
             cut_off: registry.loss(Loss::Downloads),
@@ -77,7 +66,9 @@ impl Failures {
             return;
         }
         // Every internal error is logged, because each one is a bug to fix.
-        if problem.kind() != ProblemKind::Internal && !self.is_first(problem) {
+        if problem.kind() != ProblemKind::Internal
+            && !self.outages.begins((problem.kind(), problem.detail().to_owned()))
+        {
             return;
         }
         let kind = problem.kind().slug();
@@ -86,78 +77,35 @@ impl Failures {
         tracing::error!(request_id, trace_id, problem = kind, error, "{}", problem.detail());
     }
 
-    /// Counts a failure; true if it is the first of its cause.
-    fn is_first(&self, problem: &Problem) -> bool {
-        let mut outages = self.outages();
-        let mut cause = (problem.kind(), problem.detail().to_owned());
-        if outages.len() >= MAX_CAUSES && !outages.contains_key(&cause) {
-            "other causes".clone_into(&mut cause.1);
+    /// Logs the counts at regular intervals, until `stop`. `allocator` knows which namespaces exist.
+    pub async fn report(&self, allocator: &dyn Allocator, stop: CancellationToken) {
+        let mut naming = pin!(self.refusals.name_namespaces(allocator));
+        for round in 1.. {
+            tokio::select! {
+                () = sleep(REVIEW_EVERY) => self.log_counts(round),
+                () = stop.cancelled() => return self.log_counts(0),
+                never = &mut naming => match never {},
+            }
         }
-        let outage = outages.entry(cause).or_default();
-        let is_first = outage.failed == 0;
-        outage.failed += 1;
-        outage.unlogged += u64::from(!is_first);
-        outage.is_ongoing = true;
-        is_first
     }
 
-    /// Logs the number of failed requests at regular intervals, until `stop`.
-    pub async fn report(&self, stop: CancellationToken) {
-        while stop.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
-            self.log_counts();
-        }
-        self.log_counts();
-    }
-
-    fn log_counts(&self) {
-        self.outages().retain(|(kind, detail), outage| {
-            let (problem, more, failed) = (kind.slug(), outage.unlogged, outage.failed);
-            if more > 0 {
-                tracing::error!(
+    fn log_counts(&self, round: u64) {
+        for (cause, review) in self.outages.review() {
+            let problem = cause.as_ref().map(|(kind, _)| kind.slug());
+            let detail = cause.as_ref().map_or("other causes", |(_, detail)| detail);
+            match review {
+                Review::Continues { more } => tracing::error!(
                     problem,
                     more,
-                    "{detail}: {more} more requests failed like this in the last {INTERVAL:?}"
-                );
-            } else if !outage.is_ongoing && failed > 1 {
-                tracing::info!(problem, failed, "{detail}: recovered after {failed} failed requests");
+                    "{detail}: {more} more requests failed like this in the last {REVIEW_EVERY:?}"
+                ),
+                Review::Ended { count: 1, .. } => {}
+                Review::Ended { count: failed, first_at, last_at } => {
+                    tracing::info!(problem, failed, %first_at, %last_at, "{detail}: recovered after {failed} failed requests");
+                }
             }
-            outage.unlogged = 0;
-            std::mem::take(&mut outage.is_ongoing)
-        });
-    }
-
-    fn outages(&self) -> MutexGuard<'_, HashMap<(ProblemKind, String), Outage>> {
-        self.outages.lock()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn down(what: &str) -> Problem {
-        Problem::new(ProblemKind::Unavailable, what)
-    }
-
-    #[test]
-    fn only_the_first_failure_of_each_cause_is_logged_until_it_has_ended() {
-        let failures = Failures::new(&Registry::new().unwrap());
-        assert!(failures.is_first(&down("the database")));
-        assert!(failures.is_first(&down("the allocator")));
-        assert!(!failures.is_first(&down("the database")));
-        failures.log_counts();
-        assert!(!failures.is_first(&down("the database")), "the outage continues");
-        assert!(failures.outages().len() == 2, "the other outage may continue as well");
-        failures.log_counts();
-        assert_eq!(failures.outages().len(), 1, "the other outage has ended");
-        failures.log_counts();
-        assert!(failures.is_first(&down("the database")), "a new outage begins");
-    }
-
-    #[test]
-    fn memory_is_bounded_however_many_causes_there_are() {
-        let failures = Failures::new(&Registry::new().unwrap());
-        let firsts = (0..1000).filter(|n| failures.is_first(&down(&n.to_string()))).count();
-        assert_eq!((firsts, failures.outages().len()), (MAX_CAUSES + 1, MAX_CAUSES + 1));
+        }
+        self.waits.log_counts();
+        self.refusals.log_counts(round);
     }
 }

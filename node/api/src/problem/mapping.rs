@@ -42,7 +42,7 @@ impl From<AliasError> for Problem {
 
 impl From<ForeignNamespace> for Problem {
     fn from(error: ForeignNamespace) -> Self {
-        Self::field(ProblemKind::Forbidden, "namespace", error.to_string())
+        Self::field(ProblemKind::Forbidden, "namespace", error.to_string()).in_namespace(&error.0)
     }
 }
 

@@ -1,5 +1,7 @@
 //! Carries out the commands of one connection.
 
+mod outcome;
+
 use std::collections::VecDeque;
 use std::mem;
 use std::net::IpAddr;
@@ -22,7 +24,7 @@ use super::pipeline::{Drawn, draw_ahead};
 use super::request::Request;
 use super::seeds::{MAX_PENDING, PendingSeeds};
 use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
-use crate::problem::{Failures, Problem, ProblemKind};
+use crate::problem::{Failures, Key, Problem, ProblemKind};
 
 /// Name prefixes of the client libraries that parse integers as JavaScript numbers, and so round large IDs.
 const ROUNDING_LIBRARIES: [&str; 3] = ["node-redis", "ioredis", "GlideJS"];
@@ -66,6 +68,10 @@ pub(super) struct Session<'a> {
     client: Client,
     /// The API key with which the client has signed in.
     key: Option<ApiKeyHash>,
+    /// What the log knows about that key.
+    logged_key: Key,
+    /// Whether a command has failed because of the server. See [`Self::take_failure`].
+    has_failed: bool,
     protocol: u8,
     is_open: bool,
     /// Whether the client's library is one of [`ROUNDING_LIBRARIES`].
@@ -87,6 +93,8 @@ impl<'a> Session<'a> {
             commands,
             client: Client::at(peer.to_canonical()),
             key: None,
+            logged_key: Key::Missing,
+            has_failed: false,
             protocol: 2,
             is_open: true,
             rounds: false,
@@ -199,11 +207,11 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn write(&self, answer: Result<Answer, Problem>, output: &mut Vec<u8>) {
+    fn write(&mut self, answer: Result<Answer, Problem>, output: &mut Vec<u8>) {
         let mut has_failed = false;
         let answer = answer.unwrap_or_else(|problem| {
             has_failed = problem.kind().status().is_server_error();
-            self.commands.failures.note(INCREMENTS, &problem, "resp", None);
+            self.note_problem(&problem);
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
                 // Clients treat `LOADING` as a temporary error, and many retry by themselves.
@@ -235,7 +243,7 @@ impl<'a> Session<'a> {
                 Answer::OK
             }
             Command::Multi if self.transaction.is_some() => Answer::error("ERR", "MULTI calls can not be nested"),
-            Command::Multi if self.key.is_none() => not_signed_in(),
+            Command::Multi if self.key.is_none() => self.not_signed_in(),
             Command::Multi => {
                 self.transaction = Some(Transaction::default());
                 Answer::OK
@@ -259,7 +267,7 @@ impl<'a> Session<'a> {
     }
 
     async fn run_on_keys(&mut self, command: OnKeys<'_>, source: Source<'_>) -> Result<Answer, Problem> {
-        let Some(key) = self.key else { return Ok(not_signed_in()) };
+        let Some(key) = self.key else { return Ok(self.not_signed_in()) };
         // A seed is remembered first, because the check of the API key can fail too.
         if let OnKeys::SetIfAbsent(SetIfAbsent { key, seed: Some(seed), .. }) = command
             && !self.seeds.add(namespace_of(key, String::new())?, seed)
@@ -270,6 +278,7 @@ impl<'a> Session<'a> {
         // The API key is checked for each command, because it may be revoked or expire while the connection is open.
         let Some(sender) = self.commands.callers.identify_for_ids(key).await? else {
             self.key = None;
+            self.logged_key = self.note_invalid_key(key);
             return Ok(Answer::error("NOAUTH", "the API key was revoked"));
         };
         match command {
@@ -308,15 +317,16 @@ impl<'a> Session<'a> {
             Box::pin(self.seeds.apply(&self.commands.ids, sender, &namespace)).await?;
         }
         let last = match source {
-            Source::Transaction(draws) => draws.take(&self.commands.ids, sender, &namespace, count).await?,
-            Source::Drawn(drawn) => drawn.map_err(|problem| *problem)?,
+            Source::Transaction(draws) => draws.take(&self.commands.ids, sender, &namespace, count).await,
+            Source::Drawn(drawn) => drawn.map_err(|problem| *problem),
             Source::Pipeline(following) => {
                 match (count == 1).then(|| self.commands.ids.next_from_memory(sender, &namespace)).flatten() {
-                    Some(id) => id,
-                    None => Box::pin(self.draw(sender, &namespace, count, following)).await?,
+                    Some(id) => Ok(id),
+                    None => Box::pin(self.draw(sender, &namespace, count, following)).await,
                 }
             }
         };
+        let last = last.map_err(|problem| problem.in_namespace(&namespace))?;
         self.name_buffer = namespace.into();
         self.commands.failures.tracker.succeeded(INCREMENTS);
         Ok(self.answer_with(last, form))
@@ -361,11 +371,16 @@ impl<'a> Session<'a> {
 
     async fn sign_in(&mut self, key: &[u8]) -> Result<Answer, Problem> {
         let key = ApiKeyHash::of(&String::from_utf8_lossy(key));
-        if self.commands.callers.identify_for_ids(key).await?.is_none() {
+        let Some(sender) = self.commands.callers.identify_for_ids(key).await? else {
+            let invalid = self.note_invalid_key(key);
+            if self.key.is_none() {
+                self.logged_key = invalid;
+            }
             self.commands.limits.note_guess(self.client).await.inspect_err(|_| self.is_open = false)?;
             return Ok(Answer::error("WRONGPASS", "the API key is unknown or revoked"));
-        }
+        };
         self.key = Some(key);
+        self.logged_key = Key::Valid(sender);
         Ok(Answer::OK)
     }
 
@@ -389,8 +404,4 @@ impl From<KeyWithoutLetter> for Problem {
     fn from(error: KeyWithoutLetter) -> Self {
         Self::new(ProblemKind::InvalidField, error.to_string())
     }
-}
-
-fn not_signed_in() -> Answer {
-    Answer::error("NOAUTH", "send an API key as the password")
 }

@@ -147,7 +147,11 @@ async fn keep_renewing(shared: &Shared, holder: HolderId) {
         // as the allocators' time has caught up.
         if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() {
             match renew(shared, holder, &window, now).await {
-                Ok(true) => pauses = Pauses(FIRST_PAUSE),
+                Ok(true) if pauses.0 == FIRST_PAUSE => {}
+                Ok(true) => {
+                    tracing::info!("the worker lease is renewed again");
+                    pauses = Pauses(FIRST_PAUSE);
+                }
                 Ok(false) => return,
                 Err(error) => {
                     if pauses.0 == FIRST_PAUSE {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use stint_idgen::{BlockUse, Demand, Filler};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
+use stint_telemetry::episodes::milliseconds;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -83,6 +84,9 @@ impl Refill {
                         "no block of IDs: the namespace is exhausted or paused, or its quota is reached"
                     );
                 }
+                if filled && refused && !self.stop.is_cancelled() {
+                    tracing::info!(namespace = %supply.namespace, "the namespace has blocks of IDs again");
+                }
                 refused = !filled;
                 self.done.extend(self.filler.take_finished());
                 self.source.report_uses(supply.leftovers.release(&mut self.done)).await;
@@ -157,7 +161,9 @@ impl Refill {
                     self.filler.install(block).expect("the pool has room, and the block is not larger than requested");
                     supply.note_answer(self.source.is_last(block, wanted));
                     supply.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
-                    supply.metrics.refill_duration.record(self.clock.monotonic().saturating_sub(started));
+                    let elapsed = self.clock.monotonic().saturating_sub(started);
+                    supply.metrics.refill_duration.record(elapsed);
+                    log_grant(&supply, block.len(), elapsed, pause > FIRST_PAUSE);
                     return true;
                 }
                 Err(NoBlock::Ended(ended)) => {
@@ -200,6 +206,15 @@ impl Refill {
             dropped,
             "the database has a new timeline: discarded the reserved IDs"
         );
+    }
+}
+
+fn log_grant(supply: &Supply, size: u64, elapsed: Duration, has_failed: bool) {
+    let (namespace, elapsed_ms) = (&supply.namespace, milliseconds(elapsed));
+    if has_failed {
+        tracing::info!(%namespace, size, elapsed_ms, "got a block of IDs again");
+    } else {
+        tracing::debug!(%namespace, size, elapsed_ms, "got a block of IDs");
     }
 }
 

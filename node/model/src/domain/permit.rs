@@ -144,6 +144,13 @@ impl Permit<ReadLinks> {
     }
 }
 
+impl<R> Permit<R> {
+    /// The sender, for use after the permit is gone.
+    pub fn shared(&self) -> Arc<Identity> {
+        Arc::clone(&self.0)
+    }
+}
+
 impl<R> Deref for Permit<R> {
     type Target = Identity;
 

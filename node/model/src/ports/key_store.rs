@@ -72,9 +72,6 @@ impl From<KeyRecord> for Identity {
 /// Stores API keys.
 #[async_trait]
 pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
-    /// Finds the key with this hash. `None` if it is unknown or revoked.
-    async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
-
     /// Checks that the store knows which keys and sessions have been revoked.
     ///
     /// # Errors
@@ -82,7 +79,7 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
     fn check_is_current(&self) -> Result<(), StoreError>;
 
     /// Finds the key with this hash, even if it is revoked.
-    async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
+    async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
 
     /// The hash of the key with this number, even if it is revoked.
     async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError>;

@@ -221,6 +221,11 @@ fn is_hash(hash: &[u8], first: &str, second: &str) -> bool {
 }
 
 impl Bearer {
+    /// Who has sent the token or key.
+    pub fn sender(&self) -> Arc<Identity> {
+        Arc::clone(&self.identity)
+    }
+
     /// The hash of the API key. A key and its token share their rate limit.
     pub const fn key(&self) -> ApiKeyHash {
         self.key

@@ -66,9 +66,10 @@ impl LinkStats {
     /// Makes the missing sums of busy tags; never returns.
     pub async fn keep_sums(self, monitor: TaskMonitor) {
         let looking = async {
+            let mut was_failing = false;
             sleep(LOOK_AFTER).await;
             loop {
-                monitor.note_and_log(&self.add_popular_tags().await, &mut false);
+                monitor.note_and_log(&self.add_popular_tags().await, &mut was_failing);
                 sleep(LOOK_EVERY).await;
             }
         };

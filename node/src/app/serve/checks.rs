@@ -80,7 +80,11 @@ impl StartChecks {
         let mut unchecked = self.sources.as_slice();
         loop {
             match self.once(&mut unchecked).await {
-                Ok(()) => return Ok(()),
+                Ok(()) if last_reason.is_empty() => return Ok(()),
+                Ok(()) => {
+                    tracing::info!("the database is checked, so this node creates links");
+                    return Ok(());
+                }
                 Err(Failure::Refused(error)) => return Err(error),
                 Err(Failure::NotYet(reason)) if reason == last_reason => {}
                 Err(Failure::NotYet(_)) if started.elapsed() < QUIET_FOR + travel_time(&self.servers) => {}

@@ -87,7 +87,7 @@ pub(crate) async fn a_revoked_key_is_not_accepted_but_still_listed(store: &dyn S
         "the first time is kept"
     );
     assert_eq!(store.stores().keys.revoke_key(other.id + 1, at(5)).await.unwrap(), None);
-    assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("one")).await.unwrap(), None);
+    assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("one")).await.unwrap(), Some(revoked.clone()));
     assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("two")).await.unwrap(), Some(other.clone()));
     assert_eq!(store.stores().keys.list_keys(0, 10).await.unwrap(), [revoked, other]);
     let admin = NewKey { scopes: Scopes::only(Scope::Admin), ..new_key("three", "ann") };

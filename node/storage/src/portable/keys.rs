@@ -62,18 +62,13 @@ fn hash(stored: Vec<u8>) -> Result<ApiKeyHash, StoreError> {
 impl<S: Statements> KeyStore for Portable<S> {
     /// While the primary is down, this reads a replica. So a key that was revoked seconds before the outage may still
     /// work.
-    async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
-        let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1 AND revoked_at IS NULL");
-        self.0.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
-    }
-
     fn check_is_current(&self) -> Result<(), StoreError> {
         self.0.check_is_current()
     }
 
-    async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
+    async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1");
-        self.0.read("find a revoked API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
+        self.0.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
     }
 
     async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError> {

@@ -9,9 +9,9 @@ use stint_model::domain::certificate::{ServedCertificate, TlsPort};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::{
-    AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics, IdMetrics, KeyMetrics,
-    LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SignInMetrics, SnowflakeMetrics,
-    condition_metrics, member_metrics, pool_metrics,
+    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics,
+    IdMetrics, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SignInMetrics,
+    SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics,
 };
 
 const HEAD: &str = "# Metrics
@@ -58,6 +58,7 @@ fn register_all(registry: &Registry) {
     http.count("/{code}", Method("GET"), 302);
     http.time("/{code}", Duration::ZERO);
     let admin = AdminMetrics::new(registry);
+    AbandonedRequests::new(registry);
     admin.set_component("database", true);
     admin.set_works("redirects", 1.0);
     admin.set_write_blocker(None);

@@ -1,15 +1,19 @@
 //! The process, as reported by the kernel. The names are those that all Prometheus exporters use.
 
+use std::time::Duration;
+
 use metrics::{Gauge, Recorder as _};
 
 use super::Registry;
 
 const CPU_SECONDS: &str = "process_cpu_seconds_total";
+const STALLED_SECONDS: &str = "stint_process_stalled_seconds_total";
 
 /// Metrics of the process. Where there is no `/proc`, they stay at 0.
 #[derive(Clone, Debug)]
 pub(super) struct ProcessMetrics {
     cpu_seconds: Gauge,
+    stalled_seconds: Gauge,
     resident_bytes: Gauge,
     open_fds: Gauge,
     max_fds: Gauge,
@@ -19,16 +23,28 @@ impl ProcessMetrics {
     pub(super) fn new(registry: &Registry) -> Self {
         let gauge = |name, help| registry.plain_gauge(name, help);
         Self {
-            cpu_seconds: cpu_seconds(registry),
+            cpu_seconds: seconds(registry, CPU_SECONDS, "CPU time that the process has used."),
+            stalled_seconds: seconds(
+                registry,
+                STALLED_SECONDS,
+                "Time in which the process stood still for over a second, because it was paused or lacked CPU time or \
+                 memory. The metrics of requests don't include this time.",
+            ),
             resident_bytes: gauge("process_resident_memory_bytes", "Resident memory of the process."),
             open_fds: gauge("process_open_fds", "Open file descriptors: connections and files."),
             max_fds: gauge("process_max_fds", "Maximum number of open file descriptors."),
         }
     }
 
-    /// Corrects the type of the CPU time. The exporter only has integer counters, so it is exported as a gauge.
+    /// Corrects the type of the counters of seconds. The exporter only has integer counters, so they are gauges to it.
     pub(super) fn correct_types(text: &str) -> String {
-        text.replacen(&format!("# TYPE {CPU_SECONDS} gauge\n"), &format!("# TYPE {CPU_SECONDS} counter\n"), 1)
+        let correct =
+            |text: &str, name| text.replacen(&format!("# TYPE {name} gauge\n"), &format!("# TYPE {name} counter\n"), 1);
+        correct(&correct(text, CPU_SECONDS), STALLED_SECONDS)
+    }
+
+    pub(super) fn count_stall(&self, stall: Duration) {
+        self.stalled_seconds.increment(stall);
     }
 
     /// Reads the current values.
@@ -49,11 +65,10 @@ impl ProcessMetrics {
     }
 }
 
-fn cpu_seconds(registry: &Registry) -> Gauge {
-    const HELP: &str = "CPU time that the process has used.";
-    registry.declare(CPU_SECONDS, "counter", HELP);
-    registry.recorder.describe_gauge(CPU_SECONDS.into(), None, HELP.into());
-    registry.gauge(CPU_SECONDS, &[])
+fn seconds(registry: &Registry, name: &'static str, help: &'static str) -> Gauge {
+    registry.declare(name, "counter", help);
+    registry.recorder.describe_gauge(name.into(), None, help.into());
+    registry.gauge(name, &[])
 }
 
 #[cfg(test)]

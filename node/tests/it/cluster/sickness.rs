@@ -12,7 +12,7 @@ use crate::support::{
 };
 
 /// Three members, each with its own faults.
-async fn start() -> Cluster {
+pub(super) async fn start() -> Cluster {
     start_on("127.0.0.1").await
 }
 

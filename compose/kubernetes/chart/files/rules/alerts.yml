@@ -20,61 +20,62 @@ groups:
       - alert: StintRedirectsFailing
         expr: >-
           (
-            (stint:redirects_failed:ratio_rate1h > 14.4 * 0.0005 and stint:redirects_failed:ratio_rate5m > 14.4 * 0.0005)
+            (stint:redirects_unserved:ratio_rate1h > 14.4 * 0.0005 and stint:redirects_unserved:ratio_rate5m > 14.4 * 0.0005)
             or
-            (stint:redirects_failed:ratio_rate6h > 6 * 0.0005 and stint:redirects_failed:ratio_rate30m > 6 * 0.0005)
+            (stint:redirects_unserved:ratio_rate6h > 6 * 0.0005 and stint:redirects_unserved:ratio_rate30m > 6 * 0.0005)
           )
-          and stint:redirects_failed:increase1h > 10
+          and stint:redirects_unserved:increase1h > 10
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of redirects fail"
           description: >-
-            Visitors get 503 instead of a redirect. At this rate, the error budget for a month lasts five days at most.
-            `stint doctor` names the cause.
+            Visitors get 503 instead of a redirect, or give up waiting. At this rate, the error budget for a month lasts
+            five days at most. `stint doctor` names the cause.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintredirectsfailing'
 
       - alert: StintRedirectsFailing
         expr: >-
-          (stint:redirects_failed:ratio_rate1d > 3 * 0.0005 and stint:redirects_failed:ratio_rate2h > 3 * 0.0005)
+          (stint:redirects_unserved:ratio_rate1d > 3 * 0.0005 and stint:redirects_unserved:ratio_rate2h > 3 * 0.0005)
           or
-          (stint:redirects_failed:ratio_rate3d > 0.0005 and stint:redirects_failed:ratio_rate6h > 0.0005)
+          (stint:redirects_unserved:ratio_rate3d > 0.0005 and stint:redirects_unserved:ratio_rate6h > 0.0005)
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanizePercentage }} of redirects have been failing for hours"
           description: >-
-            Some visitors get 503 instead of a redirect. If this continues, more redirects fail in a month than allowed
-            (0.05 %).
+            Some visitors get 503 instead of a redirect, or give up waiting. If this continues, more redirects fail in a
+            month than allowed (0.05 %).
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintredirectsfailing'
 
       # Budget: 0.1 % of creates.
       - alert: StintCreatesFailing
         expr: >-
           (
-            (stint:creates_failed:ratio_rate1h > 14.4 * 0.001 and stint:creates_failed:ratio_rate5m > 14.4 * 0.001)
+            (stint:creates_unserved:ratio_rate1h > 14.4 * 0.001 and stint:creates_unserved:ratio_rate5m > 14.4 * 0.001)
             or
-            (stint:creates_failed:ratio_rate6h > 6 * 0.001 and stint:creates_failed:ratio_rate30m > 6 * 0.001)
+            (stint:creates_unserved:ratio_rate6h > 6 * 0.001 and stint:creates_unserved:ratio_rate30m > 6 * 0.001)
           )
-          and stint:creates_failed:increase1h > 10
+          and stint:creates_unserved:increase1h > 10
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of creates fail"
           description: >-
-            Requests to create links get 503. At this rate, the error budget for a month lasts five days at most.
-            `stint doctor` names the cause.
+            Requests to create links get 503, or their callers give up waiting. At this rate, the error budget for a month
+            lasts five days at most. `stint doctor` names the cause.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintcreatesfailing'
 
       - alert: StintCreatesFailing
         expr: >-
-          (stint:creates_failed:ratio_rate1d > 3 * 0.001 and stint:creates_failed:ratio_rate2h > 3 * 0.001)
+          (stint:creates_unserved:ratio_rate1d > 3 * 0.001 and stint:creates_unserved:ratio_rate2h > 3 * 0.001)
           or
-          (stint:creates_failed:ratio_rate3d > 0.001 and stint:creates_failed:ratio_rate6h > 0.001)
+          (stint:creates_unserved:ratio_rate3d > 0.001 and stint:creates_unserved:ratio_rate6h > 0.001)
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanizePercentage }} of creates have been failing for hours"
           description: >-
-            Some requests to create links get 503. If this continues, more of them fail in a month than allowed (0.1 %).
+            Some requests to create links get 503, or their callers give up waiting. If this continues, more of them fail
+            in a month than allowed (0.1 %).
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintcreatesfailing'
 
       # Budget: 1 % of the responses may take longer than 250 ms. At 6 times that, the budget for a month lasts five
@@ -96,44 +97,59 @@ groups:
           / sum by (route) (rate(stint_http_requests_total[10m])) > 0.01
           and
           sum by (route) (increase(stint_http_requests_total{status=~"5.."}[10m])) > 5
+          or label_replace(
+            sum(rate(stint_requests_abandoned_total{use="ids",port="http"}[10m]))
+            / sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)"}[10m])
+              or rate(stint_requests_abandoned_total{use="ids",port="http"}[10m])) > 0.01
+            and sum(increase(stint_requests_abandoned_total{use="ids",port="http"}[10m])) > 5,
+            "route", "/api/v1/ids", "", "")
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail"
           description: >-
-            Requests to this route get a server error (5xx). Redirects and the creation of links have their own alerts.
+            Requests to this route get a server error (5xx). For /api/v1/ids, this can also mean that callers give up
+            waiting for IDs. Redirects and the creation of links have their own alerts.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintapifailing'
 
-      # The same for the port for the Redis protocol.
+      # The same for the port for the Redis protocol. There, an abandoned command is also among the answered ones.
       - alert: StintRedisPortFailing
         expr: >-
-          sum(rate(stint_resp_commands_total{outcome="failed"}[10m])) / sum(rate(stint_resp_commands_total[10m])) > 0.01
+          sum(rate(stint_resp_commands_total{outcome="failed"}[10m]) or rate(stint_requests_abandoned_total{use="ids",port="resp"}[10m]))
+          / sum(rate(stint_resp_commands_total[10m])) > 0.01
           and
-          sum(increase(stint_resp_commands_total{outcome="failed"}[10m])) > 5
+          sum(increase(stint_resp_commands_total{outcome="failed"}[10m])
+            or increase(stint_requests_abandoned_total{use="ids",port="resp"}[10m])) > 5
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the commands on the Redis port fail"
           description: >-
-            Services that get their IDs with INCR get errors instead. `stint doctor` names the cause.
+            Services that get their IDs with INCR get errors instead, or give up waiting. `stint doctor` names the cause.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintredisportfailing'
 
       # The errors of an election leave the window before `for` has passed. A quota or a pause is no server error.
       - alert: StintIdsFailing
         expr: >-
           label_replace(
-            sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[2m]))
-            / sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)"}[2m])) > 0.05
-            and sum(increase(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[10m])) > 5,
+            sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[2m])
+              or rate(stint_requests_abandoned_total{use="ids",port="http"}[2m]))
+            / sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)"}[2m])
+              or rate(stint_requests_abandoned_total{use="ids",port="http"}[2m])) > 0.05
+            and sum(increase(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[10m])
+              or increase(stint_requests_abandoned_total{use="ids",port="http"}[10m])) > 5,
             "port", "http", "", "")
           or label_replace(
-            sum(rate(stint_resp_commands_total{outcome="failed"}[2m])) / sum(rate(stint_resp_commands_total[2m])) > 0.05
-            and sum(increase(stint_resp_commands_total{outcome="failed"}[10m])) > 5,
+            sum(rate(stint_resp_commands_total{outcome="failed"}[2m]) or rate(stint_requests_abandoned_total{use="ids",port="resp"}[2m]))
+            / sum(rate(stint_resp_commands_total[2m])) > 0.05
+            and sum(increase(stint_resp_commands_total{outcome="failed"}[10m])
+              or increase(stint_requests_abandoned_total{use="ids",port="resp"}[10m])) > 5,
             "port", "resp", "", "")
         for: 3m
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests for IDs fail ({{ $labels.port }})"
           description: >-
-            Services have been getting server errors instead of IDs for minutes. `stint doctor` names the cause.
+            For minutes, services have been getting server errors instead of IDs, or have given up waiting. `stint doctor`
+            names the cause.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintidsfailing'
 
       # This needs no requests. A node that still has reserved IDs reports 0.5, and one without allocators nothing.
@@ -301,6 +317,17 @@ groups:
           summary: "The background task {{ $labels.task }} has been failing for hours"
           description: Old data isn't deleted, or searches get slow. The log of a node has the reason.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stinttaskfailing'
+
+      # One pause can be a migration of a virtual machine. The counter also changes when a restart resets it.
+      - alert: StintProcessStalls
+        expr: changes(stint_process_stalled_seconds_total[30m]) - resets(stint_process_stalled_seconds_total[30m]) >= 3
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} {{ $labels.instance }} stood still {{ $value }} times in half an hour"
+          description: >-
+            Each time, its callers waited for over a second, which the metrics of requests don't show. The usual causes
+            are a CPU limit, swapping, and pauses of its virtual machine.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintprocessstalls'
 
       # An alert whose rule fails never fires.
       - alert: StintRulesFailing
@@ -483,6 +510,24 @@ groups:
             An allocator is down, cut off, or was never added to the group. Nodes still receive new IDs. If one more
             allocator fails, they don't.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintquorumatrisk'
+
+      # The member runs and is scraped, so StintNodeDown doesn't fire. If only its own calls fail, it still hears the
+      # leader, and reports the component `member`, or without `--serve-ids` the component `allocator`.
+      - alert: StintMemberCutOff
+        expr: >-
+          max by (job, instance) (
+            stint_raft_has_leader == 0
+            or stint_component_ok{component=~"member|allocator"} == 0 and on (job, instance) stint_raft_has_leader
+          )
+          and on () (max(stint_raft_has_leader) == 1 and max(stint_raft_voters) > 1)
+        for: 3m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Allocator {{ $labels.instance }} is cut off from its leader"
+          description: >-
+            The other allocators have a leader, but this one doesn't hear it, or can't call it. It issues no ordered IDs,
+            and can't replace a member that fails.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintmembercutoff'
 
       # Sending a snapshot takes less than five minutes. `stint cluster status` reports a member as behind from 100
       # entries on.

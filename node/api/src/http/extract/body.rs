@@ -12,7 +12,7 @@ use serde::de::value::MapDeserializer;
 use serde_json::Value;
 use stint_tasks::shares::Busy;
 
-use crate::http::account::{charge_body, weight};
+use crate::http::account::{charge_body, set_waiting_since, weight};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
 
@@ -71,6 +71,7 @@ async fn within(time: Duration, reading: impl Future<Output = Result<Vec<u8>, Pr
 
 async fn collect(api: &IdApi, body: &mut Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let (mut whole, mut length, mut total_weight) = (Ok(Vec::new()), 0, 0);
+    set_waiting_since(None);
     while let Some(frame) = body.frame().await {
         let cut_short = |_| Problem::new(ProblemKind::MalformedBody, "the body ended before it was complete");
         let Ok(piece) = frame.map_err(cut_short)?.into_data() else { continue };
@@ -87,6 +88,7 @@ async fn collect(api: &IdApi, body: &mut Body, limit: usize) -> Result<Vec<u8>, 
             Ok::<_, Busy>(whole)
         });
     }
+    set_waiting_since(Some(api.clock.monotonic()));
     Ok(whole?)
 }
 

@@ -39,8 +39,11 @@ pub(crate) fn routes() -> Router<Arc<Api>> {
 
 /// Unwraps the result of a token check, and charges the request's memory to the token's owner.
 fn accept(found: Result<Bearer, TokenError>) -> Result<Bearer, Problem> {
+    if matches!(found, Err(TokenError::Unknown)) {
+        account::reject_key(None);
+    }
     let bearer = found?;
-    account::identify(bearer.caller().owner);
+    account::identify(bearer.sender());
     Ok(bearer)
 }
 

@@ -161,7 +161,8 @@ pub(crate) async fn answer(
 ) -> Result<Response, Problem> {
     let namespace = namespace_name("namespace", request.namespace)?;
     let as_ranges = matches!(request.format, IdFormat::Ranges);
-    let runs = api.ids.issue(sender, &namespace, request.count, as_ranges).await?;
+    let issued = api.ids.issue(sender, &namespace, request.count, as_ranges).await;
+    let runs = issued.map_err(|error| Problem::from(error).in_namespace(&namespace))?;
     let write = move || {
         let ids = IssueIdsResponse::new(namespace.into(), runs, request.format);
         serde_json::to_vec(&ids).expect("texts, numbers and lists are JSON")

@@ -82,7 +82,7 @@ impl Connections {
     /// Serves a connection as one of `tasks`. If there are too many, closes it immediately.
     pub(super) fn begin(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, tasks: &mut JoinSet<()>) {
         let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
-            self.lost.over_limit.increment(1);
+            self.lost.note_over_limit();
             return;
         };
         let connections = Arc::clone(self);

@@ -31,6 +31,7 @@ pub(super) async fn check_password(
         return Ok(());
     };
     if let Some(password) = given.and_then(|given| given.parse().ok()) {
+        account::set_waiting_since(None);
         let _permit = api.capacity.password_checks.try_take(account::party(), 1)?;
         if api.passwords.check(account::party(), password, hash).await? {
             return Ok(());

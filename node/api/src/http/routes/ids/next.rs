@@ -70,7 +70,8 @@ pub(crate) async fn answer(
     namespace: &NamespaceName,
     spare: HeaderMap,
 ) -> Result<Response, Problem> {
-    Ok(with_id(api.ids.increment(sender, namespace, 1).await?, spare))
+    let issued = api.ids.increment(sender, namespace, 1).await;
+    Ok(with_id(issued.map_err(|error| Problem::from(error).in_namespace(namespace))?, spare))
 }
 
 /// The response with this ID.

@@ -1,0 +1,116 @@
+//! Bounds the log lines about events that repeat, such as failed requests: the first of each cause is logged at once,
+//! then their count at each review, and at last their end.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::time::{Duration, SystemTime};
+
+use parking_lot::Mutex;
+use stint_model::domain::timestamp::UnixMs;
+
+/// The usual time between two reviews.
+pub const REVIEW_EVERY: Duration = Duration::from_secs(10);
+/// How many causes are counted separately at the same time. Usually there are far fewer.
+pub const MAX_CAUSES: usize = 32;
+
+/// The ongoing episodes, by their cause. `None` stands for all causes beyond [`MAX_CAUSES`].
+#[derive(Debug)]
+pub struct Episodes<C>(Mutex<HashMap<Option<C>, Episode>>);
+
+/// Events with the same cause, and no whole interval between two reviews without one.
+#[derive(Debug)]
+struct Episode {
+    count: u64,
+    unlogged: u64,
+    /// Whether there was an event since the last review.
+    is_ongoing: bool,
+    first_at: UnixMs,
+    last_at: UnixMs,
+}
+
+/// What to log about an episode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Review {
+    /// There were this many events since the last line.
+    Continues { more: u64 },
+    /// There was none since the last review.
+    Ended { count: u64, first_at: UnixMs, last_at: UnixMs },
+}
+
+impl<C> Default for Episodes<C> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<C: Clone + Eq + Hash> Episodes<C> {
+    /// Counts an event. Returns whether it begins an episode, and so should be logged.
+    pub fn begins(&self, cause: C) -> bool {
+        let (mut episodes, now) = (self.0.lock(), now());
+        let mut cause = Some(cause);
+        if episodes.len() >= MAX_CAUSES && !episodes.contains_key(&cause) {
+            cause = None;
+        }
+        let new = Episode { count: 0, unlogged: 0, is_ongoing: true, first_at: now, last_at: now };
+        let episode = episodes.entry(cause).or_insert(new);
+        let is_first = episode.count == 0;
+        episode.count += 1;
+        episode.unlogged += u64::from(!is_first);
+        episode.is_ongoing = true;
+        episode.last_at = now;
+        is_first
+    }
+
+    /// What has happened since the last review.
+    pub fn review(&self) -> Vec<(Option<C>, Review)> {
+        let mut reviews = Vec::new();
+        self.0.lock().retain(|cause, episode| {
+            let Episode { count, unlogged, is_ongoing, first_at, last_at } = *episode;
+            if unlogged > 0 {
+                reviews.push((cause.clone(), Review::Continues { more: unlogged }));
+            } else if !is_ongoing {
+                reviews.push((cause.clone(), Review::Ended { count, first_at, last_at }));
+            }
+            episode.unlogged = 0;
+            std::mem::take(&mut episode.is_ongoing)
+        });
+        reviews
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "these times are read beside the log's own, which come from this clock")]
+fn now() -> UnixMs {
+    UnixMs::from_clock(milliseconds(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()))
+}
+
+/// A duration for a field such as `elapsed_ms`.
+pub fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_event_of_each_cause_is_logged_until_it_has_ended() {
+        let episodes = Episodes::default();
+        assert_eq!(["database", "allocator", "database"].map(|cause| episodes.begins(cause)), [true, true, false]);
+        assert_eq!(episodes.review(), [(Some("database"), Review::Continues { more: 1 })]);
+        assert!(!episodes.begins("database"), "the episode continues");
+        let reviews = episodes.review();
+        assert!(reviews.iter().any(|it| matches!(it, (Some("allocator"), Review::Ended { count: 1, .. }))));
+        let [(Some("database"), Review::Ended { count: 3, first_at, last_at })] = episodes.review()[..] else {
+            panic!("the episode hasn't ended");
+        };
+        assert!(first_at <= last_at && last_at <= now());
+        assert!(episodes.begins("database"), "a new episode begins");
+    }
+
+    #[test]
+    fn memory_is_bounded_however_many_causes_there_are() {
+        let episodes = Episodes::default();
+        assert_eq!((0..1000).filter(|cause| episodes.begins(*cause)).count(), MAX_CAUSES + 1);
+        assert_eq!(episodes.review(), [(None, Review::Continues { more: 967 })]);
+    }
+}

@@ -1,0 +1,94 @@
+//! The log names a service that is refused, in a few lines, and has nothing that a caller has made up.
+
+use serde_json::{Value, json};
+
+use crate::support::fleet::Fleet;
+use crate::support::{Client, Cluster, RespClient, create_orders, eventually, free_address, in_parallel, run};
+
+async fn draw(client: &Client, namespace: &str) -> u16 {
+    client.post("/api/v1/ids", &json!({ "namespace": namespace, "count": 10 })).await.status.as_u16()
+}
+
+/// The problem, port, key and namespace of each first refusal.
+fn refusals(cluster: &Cluster) -> Vec<String> {
+    let fields = |line: Value| {
+        ["problem", "port", "key_name", "namespace"].map(|it| line[it].as_str().unwrap_or("-").to_owned())
+    };
+    let mut all: Vec<_> =
+        cluster.lines("serve-1", "a service was refused").into_iter().map(|it| fields(it).join(" ")).collect();
+    all.sort();
+    all.dedup();
+    all
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reached_quota_a_missing_right_and_a_removed_key_name_the_service() {
+    let (cluster, resp) = (Cluster::of(1).start_all().await, free_address());
+    let file = cluster.dir.path().join("keys.jsonl").display().to_string();
+    let create = ["keys", "create", "--file", &file, "--name", "shop", "--scopes", "ids", "--namespaces", "tickets"];
+    let key = String::from_utf8(run(&create, &[]).await.stdout).unwrap().trim().to_owned();
+    let filter = ("STINT_LOG__FILTER", "info,stint=trace");
+    let node = cluster.serve(1, &[("STINT_AUTH__KEYS_PATH", &file), ("STINT_RESP__LISTEN", &resp), filter]).await;
+    let (admin, shop) = (node.client(), node.client().with_key(Some(&key)));
+    create_orders(&admin).await;
+    admin.post("/api/v1/namespaces", &json!({ "name": "tickets", "quota": 5 })).await;
+    let mut redis = RespClient::signed_in(&resp, &key).await.unwrap();
+
+    assert_eq!((draw(&shop, "tickets").await, draw(&shop, "orders").await), (409, 403));
+    assert!(redis.ask("INCRBY tickets 10").await.starts_with("-ERR quota-reached"));
+    assert!(redis.ask("INCR marked@example.com").await.starts_with("-NOPERM"));
+    std::fs::write(&file, "").unwrap();
+    eventually("the key is removed", || async { draw(&shop, "tickets").await == 401 }).await;
+    // 10,000 refusals, on the connection that was open.
+    for _ in 0..20 {
+        redis.send("INCR tickets\r\n".repeat(500).as_bytes()).await;
+        for _ in 0..500 {
+            assert!(redis.answer().await.starts_with("-NOAUTH"));
+        }
+    }
+    let guess = async |number| draw(&admin.with_key(Some(&format!("marked-{number}"))), "marked").await;
+    in_parallel(4, 0..40, guess).await;
+    assert!(RespClient::signed_in(&resp, "marked-password").await.is_none());
+
+    let expected = [
+        "forbidden http shop orders",
+        "forbidden resp shop -",
+        "quota-reached http shop tickets",
+        "quota-reached resp shop tickets",
+        "unauthorized http shop tickets",
+        "unauthorized resp shop tickets",
+    ];
+    eventually("all refusals are logged", || async { refusals(&cluster).len() >= expected.len() }).await;
+    assert_eq!(refusals(&cluster), expected);
+    assert_eq!(cluster.lines("serve-1", "a request with an unknown or missing API key").len(), 1);
+    let answered = cluster.line("serve-1", &["a request was answered", "quota-reached"]).await;
+    let refused = cluster.line("serve-1", &["a service was refused", "quota-reached", "http"]).await;
+    assert!(
+        answered["request_id"].is_string() && answered["request_id"] == refused["request_id"],
+        "{answered} {refused}"
+    );
+    cluster.wait_for_log("serve-1", &["DEBUG", "got a block of IDs", "tickets"]).await;
+
+    assert_eq!(node.terminate().await, Some(0));
+    let counts = cluster.lines("serve-1", "more requests were refused");
+    let on_port = counts.iter().filter(|line| line["port"] == "resp").filter_map(|line| line["more"].as_u64());
+    assert_eq!(on_port.sum::<u64>(), 9_999, "{counts:?}");
+    let log = cluster.log("serve-1");
+    assert!(cluster.lines("serve-1", "WARN").len() < 30 && !log.contains("marked") && !log.contains(&key), "{log}");
+}
+
+#[tokio::test]
+async fn a_key_that_was_revoked_in_the_database_is_named() {
+    let fleet = Fleet::small(1).await;
+    let admin = fleet.client(0);
+    let wanted = json!({ "name": "old \"blog\"", "owner": "blog", "scopes": ["links:read"] });
+    let key = admin.post("/api/v1/keys", &wanted).await.json();
+    let (blog, link) = (admin.with_key(key["key"].as_str()), json!({ "url": "https://example.com/" }));
+    assert_eq!(blog.try_create(&link).await.status, 403);
+    assert!(admin.delete(&format!("/api/v1/keys/{}", key["id"])).await.status.is_success());
+    assert_eq!(blog.try_create(&link).await.status, 401);
+    assert_eq!(admin.with_key(None).get("/api/v1/keys").await.status, 401);
+    fleet.allocators.wait_for_log("serve-1", &["revoked, expired or removed"]).await;
+    assert_eq!(refusals(&fleet.allocators), ["forbidden http old \"blog\" -", "unauthorized http old \"blog\" -"]);
+    assert!(!fleet.allocators.log("serve-1").contains("unknown or missing"), "a scanner gets no line");
+}
