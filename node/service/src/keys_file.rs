@@ -23,6 +23,8 @@ use stint_telemetry::metrics::KeyMetrics;
 
 /// How many keys that have left the file are remembered, to name them in the log.
 const MAX_REMOVED: usize = 1_000;
+/// How many of the keys that a change has removed are named in the line about that change.
+const MAX_LOGGED_NAMES: usize = 10;
 
 type Keys = HashMap<ApiKeyHash, Arc<Identity>>;
 
@@ -127,12 +129,16 @@ impl KeysFile {
         metrics.file_broken.set(u8::from(keys.is_err()));
         match keys {
             Ok(keys) => {
-                let count = keys.len();
+                let (count, mut names) = (keys.len(), Vec::new());
                 for (hash, sender) in self.keys.read().iter().filter(|(hash, _)| !keys.contains_key(hash)) {
                     self.removed.insert(*hash, Arc::clone(sender));
+                    names.push(sender.name.to_string());
                 }
                 *self.keys.write() = keys;
-                tracing::info!(keys = count, "read the file of API keys");
+                names.sort_unstable();
+                let removed = names.len();
+                let removed_names = (removed > 0).then(|| names[..removed.min(MAX_LOGGED_NAMES)].join(", "));
+                tracing::info!(keys = count, removed, removed_names, "read the file of API keys");
             }
             Err(error) => {
                 tracing::error!(error = %Chain(&error), "the file of API keys is broken; the previous keys stay valid");

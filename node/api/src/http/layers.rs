@@ -107,6 +107,12 @@ impl<'a> Exchange<'a> {
 
     /// Counts the response, and adds the request's ID to it.
     pub(super) fn end(self, response: &mut Response) {
+        self.end_at(None, response);
+    }
+
+    /// Like [`Self::end`]. `now` is the monotonic time, if the caller has just read the clock.
+    #[inline]
+    fn end_at(self, now: Option<Duration>, response: &mut Response) {
         if response.status().as_u16() < 400 {
             self.api.failures.tracker.succeeded(self.work());
         }
@@ -114,7 +120,7 @@ impl<'a> Exchange<'a> {
         response.headers_mut().insert(REQUEST_ID, id);
         api.http_metrics.count(route, method, response.status().as_u16());
         if route != FOLLOW || started.subsec_nanos().is_multiple_of(REDIRECTS_PER_SAMPLE) {
-            api.http_metrics.time(route, api.clock.monotonic().saturating_sub(started));
+            api.http_metrics.time(route, now.unwrap_or_else(|| api.clock.monotonic()).saturating_sub(started));
         }
         span.end(response.status().as_u16());
     }
@@ -228,8 +234,9 @@ impl<'a> Layers<'a> {
             api.failures.tracker.failed(self.exchange.work(), format!("the answer was {}", response.status()));
         }
         account::send_in_frames(&mut response, share);
-        self.exchange.note_answer(response.status(), kind, waiting_since);
-        self.exchange.end(&mut response);
+        let now = api.clock.monotonic();
+        self.exchange.note_answer(response.status(), kind, waiting_since, now);
+        self.exchange.end_at(Some(now), &mut response);
         response
     }
 

@@ -39,6 +39,7 @@ async fn a_reached_quota_a_missing_right_and_a_removed_key_name_the_service() {
     assert!(redis.ask("INCR marked@example.com").await.starts_with("-NOPERM"));
     std::fs::write(&file, "").unwrap();
     eventually("the key is removed", || async { draw(&shop, "tickets").await == 401 }).await;
+    assert_eq!(cluster.line("serve-1", &["read the file of API keys", "\"removed\":1"]).await["removed_names"], "shop");
     // 10,000 refusals, on the connection that was open.
     for _ in 0..20 {
         redis.send("INCR tickets\r\n".repeat(500).as_bytes()).await;

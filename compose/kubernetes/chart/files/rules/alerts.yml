@@ -517,7 +517,8 @@ groups:
         expr: >-
           max by (job, instance) (
             stint_raft_has_leader == 0
-            or stint_component_ok{component=~"member|allocator"} == 0 and on (job, instance) stint_raft_has_leader
+            or last_over_time(stint_component_ok{component=~"member|allocator"}[45s]) == 0
+            and on (job, instance) stint_raft_has_leader
           )
           and on () (max(stint_raft_has_leader) == 1 and max(stint_raft_voters) > 1)
         for: 3m

@@ -52,7 +52,16 @@ impl LeaderLog {
         let (node_id, leaderless_ms) = (self.node_id, milliseconds(leaderless));
         let what = match leader {
             None => {
-                return tracing::warn!(node_id, previous, term, leaderless_ms, skipped, "this member has no leader");
+                let why =
+                    if previous == Some(node_id) { ": it has led, and has lost contact with the majority" } else { "" };
+                return tracing::warn!(
+                    node_id,
+                    previous,
+                    term,
+                    leaderless_ms,
+                    skipped,
+                    "this member has no leader{why}"
+                );
             }
             Some(leader) if is_new_term => format!("member {leader} is the leader"),
             Some(leader) => format!("member {leader} is still the leader, and the contact is back"),

@@ -59,11 +59,11 @@ impl Exchange<'_> {
         status: StatusCode,
         problem: Option<ProblemKind>,
         waiting_since: Option<Duration>,
+        now: Duration,
     ) {
         if let Some(kind) = problem {
             self.span.note_cause(kind.slug(), kind.status().is_server_error());
         }
-        let now = self.api.clock.monotonic();
         // A server error has a line of its own.
         if let Some(waited) = self.long_wait(waiting_since, now).filter(|_| !status.is_server_error()) {
             self.note_wait(waited, WaitEnd::Answered(Some(status.as_u16())));
