@@ -121,6 +121,8 @@ async fn an_old_primary_that_comes_back_is_not_written_to() {
     for alias in ["raced", "raced-as-well"] {
         create_eventually(&fleet.client(1), &json!({ "url": "https://new.example/", "alias": alias })).await;
     }
+    // A node may write to the old primary until it has heard of the new one, which takes up to 2 s.
+    create_eventually(&fleet.client(0), &json!({ "url": "https://new.example/moved" })).await;
     fleet.primary.launch();
     let written = "SELECT (SELECT count(*) FROM links) || ' ' || (SELECT count(*) FROM aliases) || ' ' ||
                    (SELECT count(*) FROM changes) || ' ' || (SELECT string_agg(lane || ':' || mark, ' ' ORDER BY lane) FROM lanes)";
