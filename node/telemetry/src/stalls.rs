@@ -26,12 +26,14 @@ pub async fn watch(registry: Registry) {
         if let Some(stall) = stall {
             registry.count_stall(stall);
         }
+        let stall_is_new = stall.is_some();
         if let Some((stall, skipped)) = throttle.pass(now - began, stall) {
             let stalled_ms = milliseconds(stall);
+            let when = if stall_is_new { "" } else { " earlier in the last minute" };
             tracing::warn!(
                 stalled_ms,
                 skipped,
-                "this process stood still: it was paused, or lacked CPU time or memory"
+                "this process stood still{when}: it was paused, or lacked CPU time or memory"
             );
         }
     }

@@ -304,7 +304,11 @@ impl Advice {
     /// Advice for failing requests or tasks. Errors with a known cause get a specific action, all others a general
     /// action.
     fn about_failing(kind: &'static str, fact: String, all: &[Failing]) -> Self {
-        const CURES: [(&str, &str); 3] = [
+        const CURES: [(&str, &str); 4] = [
+            (
+                "callers gave up",
+                "Search the logs of this node and the allocators for slow statements, disks and stalls.",
+            ),
             ("permission denied", "Grant what is missing. `stint doctor` without --server prints the statement."),
             ("lock timeout", "Look for locks and long transactions in pg_stat_activity."),
             ("no equivalent in encoding", "Dump the database, and restore it into one with the encoding UTF8."),

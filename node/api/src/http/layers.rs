@@ -229,7 +229,7 @@ impl<'a> Layers<'a> {
             self.report(&problem, wording.as_ref(), &mut response);
         } else if let Some(ShownProblem(problem)) = response.extensions().get() {
             kind = Some(problem.kind());
-            api.failures.note(self.exchange.work(), problem, self.exchange.id(), self.exchange.span.context());
+            api.failures.note(self.exchange.work(), problem, Some(self.exchange.id()), self.exchange.span.context());
         } else if response.status().is_server_error() && !is_health_check(route) {
             api.failures.tracker.failed(self.exchange.work(), format!("the answer was {}", response.status()));
         }
@@ -246,7 +246,7 @@ impl<'a> Layers<'a> {
         if let Some(excess) = problem.excess() {
             api.clients.count(excess);
         }
-        api.failures.note(self.exchange.work(), problem, self.exchange.id(), span.context());
+        api.failures.note(self.exchange.work(), problem, Some(self.exchange.id()), span.context());
         if another_node_may_help(route, problem.kind()) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }

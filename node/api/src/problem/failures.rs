@@ -47,7 +47,7 @@ impl Failures {
     }
 
     /// If the server caused a problem, notes it for the diagnosis, and logs it unless it repeats an earlier one.
-    pub fn note(&self, work: Work<'_>, problem: &Problem, request_id: &str, trace: Option<&TraceContext>) {
+    pub fn note(&self, work: Work<'_>, problem: &Problem, request_id: Option<&str>, trace: Option<&TraceContext>) {
         if let Some(Busy::Others(_)) = problem.source().and_then(|cause| cause.downcast_ref()) {
             self.crowded_out.increment(1);
         }

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::identity::Identity;
 use stint_model::ports::coordination::Allocator;
+use stint_model::ports::trace::TraceContext;
 use stint_telemetry::episodes::{Episodes, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{Purpose, Work};
 use stint_telemetry::metrics::Port;
@@ -51,6 +52,29 @@ pub(crate) struct Refused<'a> {
     pub(crate) work: Work<'a>,
     pub(crate) key: &'a Key,
     pub(crate) request_id: Option<&'a str>,
+    pub(crate) trace: Option<&'a TraceContext>,
+}
+
+impl Refused<'_> {
+    fn request(&self) -> Request {
+        // On the Redis port, the refused command can also be `AUTH` or `HELLO`.
+        let work = Some(self.work).filter(|_| self.port == Port::Http);
+        Request {
+            method: work.map(|work| work.method),
+            route: work.map(|work| work.name.to_owned()),
+            id: self.request_id.map(str::to_owned),
+            trace_id: self.trace.map(|trace| format!("{:032x}", trace.trace_id)),
+        }
+    }
+}
+
+/// What a line says about the refused request. On the Redis port, that is nothing.
+#[derive(Debug)]
+struct Request {
+    method: Option<&'static str>,
+    route: Option<String>,
+    id: Option<String>,
+    trace_id: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -66,9 +90,7 @@ struct Cause {
 #[derive(Debug)]
 struct First {
     cause: Cause,
-    method: &'static str,
-    route: String,
-    request_id: Option<String>,
+    request: Request,
 }
 
 /// The refused services of one node. They have their own table, so that they can't crowd out the lines of an outage.
@@ -112,21 +134,21 @@ impl Refusals {
 
     /// Logs that a request lacks a valid API key.
     pub(crate) fn note_invalid_key(&self, refused: &Refused<'_>) {
-        let Refused { port, work, key, request_id } = *refused;
-        match key {
+        match refused.key {
             Key::Ended(sender) => {
                 self.first(refused, ProblemKind::Unauthorized, sender, sender.namespaces.to_stored())
                     .inspect(log_first);
             }
             // Scanners ask for many routes without a key. Whoever asks for IDs is probably a service.
-            Key::Missing if work.purpose != Purpose::Ids => {}
+            Key::Missing if refused.work.purpose != Purpose::Ids => {}
             Key::Missing | Key::Unknown if self.unknown_keys.begins(()) => {
-                let (port, method, route) = (port.name(), work.method, work.name);
+                let Request { method, route, id, trace_id } = refused.request();
                 tracing::warn!(
-                    port,
+                    port = refused.port.name(),
                     method,
                     route,
-                    request_id,
+                    request_id = id,
+                    trace_id,
                     "a request with an unknown or missing API key was refused"
                 );
             }
@@ -143,12 +165,7 @@ impl Refusals {
         namespace: Option<String>,
     ) -> Option<First> {
         let cause = Cause { kind, port: refused.port, key_name: sender.name.to_string(), namespace };
-        self.episodes.begins(cause.clone()).then(|| First {
-            cause,
-            method: refused.work.method,
-            route: refused.work.name.to_owned(),
-            request_id: refused.request_id.map(str::to_owned),
-        })
+        self.episodes.begins(cause.clone()).then(|| First { cause, request: refused.request() })
     }
 
     /// Writes the lines whose namespace a caller has chosen freely. It is named only if it exists: on the Redis port, it
@@ -170,6 +187,7 @@ impl Refusals {
     pub(super) fn log_counts(&self, round: u64) {
         for (cause, review) in self.episodes.review() {
             let (problem, port) = cause.as_ref().map(|cause| (cause.kind.slug(), cause.port.name())).unzip();
+            let which = if cause.is_some() { "" } else { " for other causes" };
             let (key_name, namespace) = cause.map_or((None, None), |cause| (Some(cause.key_name), cause.namespace));
             match review {
                 Review::Continues { more } => {
@@ -179,12 +197,12 @@ impl Refusals {
                         key_name,
                         namespace,
                         more,
-                        "{more} more requests were refused in the last {REVIEW_EVERY:?}"
+                        "more requests were refused{which}: {more} in the last {REVIEW_EVERY:?}"
                     );
                 }
                 Review::Ended { count: 1, .. } => {}
                 Review::Ended { count, first_at, last_at } => {
-                    tracing::info!(problem, port, key_name, namespace, count, %first_at, %last_at, "these refusals have ended");
+                    tracing::info!(problem, port, key_name, namespace, count, %first_at, %last_at, "these refusals{which} have ended");
                 }
             }
         }
@@ -194,7 +212,8 @@ impl Refusals {
     }
 }
 
-fn log_first(First { cause, method, route, request_id }: &First) {
+fn log_first(First { cause, request }: &First) {
+    let Request { method, route, id: request_id, trace_id } = request;
     let Cause { kind, port, key_name, namespace } = cause;
     let why = match kind {
         ProblemKind::Unauthorized => "its API key is revoked, expired or removed",
@@ -202,7 +221,17 @@ fn log_first(First { cause, method, route, request_id }: &First) {
         _ => "the namespace has no IDs for it",
     };
     let (problem, port) = (kind.slug(), port.name());
-    tracing::warn!(problem, port, key_name, namespace, method, route, request_id, "a service was refused: {why}");
+    tracing::warn!(
+        problem,
+        port,
+        key_name,
+        namespace,
+        method,
+        route,
+        request_id,
+        trace_id,
+        "a service was refused: {why}"
+    );
 }
 
 fn log_unknown_keys(review: Review) {
@@ -210,7 +239,7 @@ fn log_unknown_keys(review: Review) {
         Review::Continues { more } => {
             tracing::warn!(
                 more,
-                "{more} more requests with an unknown or missing API key were refused in the last minute"
+                "more requests with an unknown or missing API key were refused: {more} in the last minute"
             );
         }
         Review::Ended { count: 1, .. } => {}

@@ -83,7 +83,7 @@ impl Waits {
             let (method, route) = cause.map(|cause| (cause.method, cause.route)).unzip();
             match review {
                 Review::Continues { more } => {
-                    tracing::warn!(method, route, more, "{more} more {what} in the last {REVIEW_EVERY:?}");
+                    tracing::warn!(method, route, more, "more {what}: {more} in the last {REVIEW_EVERY:?}");
                 }
                 Review::Ended { count: 1, .. } => {}
                 Review::Ended { count, first_at, last_at } => {

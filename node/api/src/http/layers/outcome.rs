@@ -49,7 +49,8 @@ impl<F: Future> Drop for Running<'_, '_, F> {
 
 impl Exchange<'_> {
     pub(super) fn note_refusal(&self, key: &Key, problem: &Problem) {
-        let refused = Refused { port: Port::Http, work: self.work(), key, request_id: Some(self.id()) };
+        let (request_id, trace) = (Some(self.id()), self.span.context());
+        let refused = Refused { port: Port::Http, work: self.work(), key, request_id, trace };
         self.api.failures.refusals.note(&refused, problem);
     }
 

@@ -94,7 +94,7 @@ pub(crate) async fn create_all(
         // Log only the first server error, because the other rows usually fail for the same reason.
         if problem.kind().status().is_server_error() && !std::mem::replace(&mut has_logged, true) {
             let work = Work { purpose: Purpose::NewLinks, method: "POST", name: BULK };
-            api.failures.note(work, &problem, request_id, TraceContext::current().as_ref());
+            api.failures.note(work, &problem, Some(request_id), TraceContext::current().as_ref());
         }
         refusals.keep(problem)
     };

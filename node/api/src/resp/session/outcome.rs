@@ -29,7 +29,7 @@ impl Session<'_> {
 
     pub(super) fn note_problem(&mut self, problem: &Problem) {
         self.has_failed |= problem.kind().status().is_server_error();
-        self.commands.failures.note(INCREMENTS, problem, "resp", None);
+        self.commands.failures.note(INCREMENTS, problem, None, None);
         self.commands.failures.refusals.note(&refused(&self.logged_key), problem);
     }
 
@@ -47,5 +47,5 @@ impl Session<'_> {
 }
 
 const fn refused(key: &Key) -> Refused<'_> {
-    Refused { port: Port::Resp, work: INCREMENTS, key, request_id: None }
+    Refused { port: Port::Resp, work: INCREMENTS, key, request_id: None, trace: None }
 }
