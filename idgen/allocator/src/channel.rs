@@ -1,25 +1,28 @@
-//! The client side: one HTTP/2 connection to one address, which all calls share. It is opened when it is first needed,
-//! and again after it was lost.
+//! The client side: two HTTP/2 connections to one address. Small calls share one, and [`large`] calls the other. Each
+//! is opened when it is first needed, and again after it was lost.
 //!
-//! Guarantees: a call ends by its deadline. If the server no longer answers, for example after a network cut, the
-//! connection and its calls end within a second or so, however long they may take. An error says whether the call may
-//! have had an effect.
+//! Guarantees: a small call ends by its deadline. If the server no longer answers, for example after a network cut, the
+//! connection and its small calls end within a second or so, however long they may take. An error says whether the
+//! call may have had an effect.
 
 mod cork;
+mod large;
 
+use std::future::pending;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Either, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use self::cork::Corked;
 use super::rpc::{REFUSED, Refusal, RefusalKind};
@@ -122,23 +125,40 @@ impl From<CallError> for MemberError {
     }
 }
 
-/// The connection to one address. Clones share it.
+/// The connections to one address. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Channel {
     address: Arc<str>,
     dialer: Arc<dyn Dial>,
     connections: Connections,
-    last_dial: Arc<Mutex<Option<DialOutcome>>>,
+    lanes: Arc<Lanes>,
 }
 
-type Sender = SendRequest<Full<Bytes>>;
+/// Which of the two connections a call takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lane {
+    Small,
+    Large,
+}
+
+/// The last attempt to open each connection.
+#[derive(Debug, Default)]
+struct Lanes {
+    small: Mutex<Option<DialOutcome>>,
+    large: Mutex<Option<DialOutcome>>,
+    /// How many bytes of a large request the link has last taken at once without a delay. 0 if that is unknown.
+    piece_size: AtomicUsize,
+}
+
+type RequestBody = Either<Full<Bytes>, large::Pieces>;
+type Sender = SendRequest<RequestBody>;
 /// The result of an attempt to connect. `None` while the attempt is in progress.
 type DialOutcome = watch::Receiver<Option<Result<Sender, CallError>>>;
 
 impl Channel {
     /// A channel to `address`. It doesn't connect yet.
     pub(crate) fn new(address: &str, dialer: Arc<dyn Dial>, connections: Connections) -> Self {
-        Self { address: address.into(), dialer, connections, last_dial: Arc::default() }
+        Self { address: address.into(), dialer, connections, lanes: Arc::default() }
     }
 
     pub(crate) fn address(&self) -> &str {
@@ -150,7 +170,8 @@ impl Channel {
         self.dialer.prepare(&self.address).await;
     }
 
-    /// Sends a call, and waits for its answer for at most `within`.
+    /// Sends a call, and waits for its answer for at most `within`. The time in which a large request or answer is on
+    /// its way doesn't count.
     pub(crate) async fn call(
         &self,
         path: &'static str,
@@ -158,12 +179,48 @@ impl Channel {
         body: Bytes,
         within: Duration,
     ) -> Result<Response<Bytes>, CallError> {
+        self.call_unless(path, headers, body, within, pending()).await
+    }
+
+    /// Like [`Self::call`], but gives up if `hopeless` resolves before the answer begins.
+    pub(crate) async fn call_unless(
+        &self,
+        path: &'static str,
+        headers: HeaderMap,
+        body: Bytes,
+        within: Duration,
+        hopeless: impl Future<Output = ()>,
+    ) -> Result<Response<Bytes>, CallError> {
+        let (began, lane) = (Instant::now(), Lane::of(path, &body));
+        let (head, body) = tokio::select! {
+            biased;
+            answer = self.begin(path, headers, body, within) => answer?.into_parts(),
+            () = hopeless => return Err(self.silent(began.elapsed())),
+        };
+        let body = match lane {
+            Lane::Small => timeout_at(began + within, self.read(body)).await.map_err(|_| self.silent(within))??,
+            Lane::Large => Box::pin(self.download(body)).await?,
+        };
+        self.check(Response::from_parts(head, body))
+    }
+
+    /// Sends a call, and waits until its answer begins. The answer may be a refusal.
+    pub(crate) async fn begin(
+        &self,
+        path: &'static str,
+        headers: HeaderMap,
+        body: Bytes,
+        within: Duration,
+    ) -> Result<Response<Incoming>, CallError> {
+        let lane = Lane::of(path, &body);
+        if lane == Lane::Large && body.len() > self.piece_size() {
+            return Box::pin(self.upload(path, headers, body, within)).await;
+        }
         let answered = timeout(within, async {
-            let request = self.request(path, headers, body)?;
-            let mut connection = self.connect().await?;
-            self.read(connection.send_request(request).await.map_err(|error| self.broken(error))?).await
+            let request = self.request(path, headers, Either::Left(Full::new(body)))?;
+            self.connect(lane).await?.send_request(request).await.map_err(|error| self.broken(error))
         });
-        answered.await.unwrap_or_else(|_| Err(CallError::Silent { address: self.address.to_string(), waited: within }))
+        answered.await.unwrap_or_else(|_| Err(self.silent(within)))
     }
 
     /// Checks whether the TLS settings of this process and the server fit together, and says why not.
@@ -173,16 +230,16 @@ impl Channel {
     }
 
     /// The open connection, or a new one. Callers that arrive while it is being opened wait for it.
-    async fn connect(&self) -> Result<Sender, CallError> {
-        let mut dial = self.current_dial();
+    async fn connect(&self, lane: Lane) -> Result<Sender, CallError> {
+        let mut dial = self.current_dial(lane);
         let outcome = dial.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
         outcome.unwrap_or_else(|| Err(self.not_dialled(io::Error::other("this process is stopping"))))
     }
 
     /// Returns the open or pending connection, or starts to connect. Connecting runs in its own task, so that it
     /// continues for the next caller if this caller times out.
-    fn current_dial(&self) -> DialOutcome {
-        let mut last = self.last_dial.lock();
+    fn current_dial(&self, lane: Lane) -> DialOutcome {
+        let mut last = if lane == Lane::Small { &self.lanes.small } else { &self.lanes.large }.lock();
         let is_usable = |dial: &&DialOutcome| match &*dial.borrow() {
             None => dial.has_changed().is_ok(),
             Some(outcome) => outcome.as_ref().is_ok_and(|sender| !sender.is_closed()),
@@ -190,19 +247,28 @@ impl Channel {
         if let Some(dial) = last.as_ref().filter(is_usable) {
             return dial.clone();
         }
+        match lane {
+            // Whatever has ended this connection may have hit the other one too, which would take longer to notice.
+            Lane::Small if last.is_some() => self.forget_large_connection(),
+            Lane::Small => {}
+            Lane::Large => self.forget_piece_size(),
+        }
         let (outcome, dial) = watch::channel(None);
         let channel = self.clone();
-        self.connections.spawn(async move { drop(outcome.send(Some(channel.dial().await))) });
+        self.connections.spawn(async move { drop(outcome.send(Some(channel.dial(lane).await))) });
         last.insert(dial).clone()
     }
 
-    async fn dial(&self) -> Result<Sender, CallError> {
+    async fn dial(&self, lane: Lane) -> Result<Sender, CallError> {
         let round_trip = self.connections.round_trip;
         let mut http = Builder::new(TokioExecutor::new());
         http.timer(TokioTimer::new())
             .keep_alive_interval(PING_AFTER)
             .keep_alive_timeout(round_trip.scale(PING_TIMEOUT))
             .reset_stream_duration(ANSWERS_IGNORED_FOR);
+        if lane == Lane::Large {
+            large::configure(&mut http, round_trip);
+        }
         let dialled = timeout(round_trip.scale(DIAL_TIMEOUT), async {
             let stream = self.dialer.dial(&self.address).await?;
             http.handshake(TokioIo::new(Corked::new(stream))).await.map_err(io::Error::other)
@@ -216,9 +282,14 @@ impl Channel {
         Ok(sender)
     }
 
-    fn request(&self, path: &'static str, headers: HeaderMap, body: Bytes) -> Result<Request<Full<Bytes>>, CallError> {
+    fn request(
+        &self,
+        path: &'static str,
+        headers: HeaderMap,
+        body: RequestBody,
+    ) -> Result<Request<RequestBody>, CallError> {
         let uri = Uri::builder().scheme("http").authority(&*self.address).path_and_query(path).build();
-        let mut request = Request::new(Full::new(body));
+        let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
         *request.uri_mut() =
             uri.map_err(|error| self.not_dialled(io::Error::new(io::ErrorKind::InvalidInput, error)))?;
@@ -229,26 +300,37 @@ impl Channel {
         Ok(request)
     }
 
-    async fn read(&self, response: Response<Incoming>) -> Result<Response<Bytes>, CallError> {
-        let (head, body) = response.into_parts();
-        let unreadable = |problem| CallError::Answer { address: self.address.to_string(), problem };
+    async fn read(&self, body: Incoming) -> Result<Bytes, CallError> {
         let body = Limited::new(body, MAX_ANSWER).collect().await;
-        let body = body.map_err(|error| unreadable(error.to_string()))?.to_bytes();
-        let word = head.headers.get(REFUSED).and_then(|word| word.to_str().ok());
-        match (head.status, word.and_then(RefusalKind::of)) {
-            (StatusCode::OK, None) => Ok(Response::from_parts(head, body)),
+        Ok(body.map_err(|error| self.unreadable(error.to_string()))?.to_bytes())
+    }
+
+    /// Turns a refusal into an error.
+    fn check(&self, answer: Response<Bytes>) -> Result<Response<Bytes>, CallError> {
+        let word = answer.headers().get(REFUSED).and_then(|word| word.to_str().ok());
+        match (answer.status(), word.and_then(RefusalKind::of)) {
+            (StatusCode::OK, None) => Ok(answer),
             (_, Some(kind)) => {
                 if matches!(kind, RefusalKind::Target | RefusalKind::Cluster) {
                     // Reconnect for the next call: the host name may have resolved to an outdated address, which now
                     // belongs to another allocator.
-                    self.last_dial.lock().take();
+                    self.lanes.small.lock().take();
+                    self.forget_large_connection();
                 }
-                let refusal = Refusal::new(kind, String::from_utf8_lossy(&body).trim_end());
+                let refusal = Refusal::new(kind, String::from_utf8_lossy(answer.body()).trim_end());
                 Err(CallError::Refused { address: self.address.to_string(), refusal })
             }
             (StatusCode::NOT_FOUND, None) => Err(CallError::NoSuchCall { address: self.address.to_string() }),
-            (status, None) => Err(unreadable(format!("it has the status {status}; is this an allocator?"))),
+            (status, None) => Err(self.unreadable(format!("it has the status {status}; is this an allocator?"))),
         }
+    }
+
+    fn silent(&self, waited: Duration) -> CallError {
+        CallError::Silent { address: self.address.to_string(), waited }
+    }
+
+    fn unreadable(&self, problem: String) -> CallError {
+        CallError::Answer { address: self.address.to_string(), problem }
     }
 
     fn not_dialled(&self, source: io::Error) -> CallError {

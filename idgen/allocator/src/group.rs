@@ -6,9 +6,11 @@
 mod chronicle;
 mod commands;
 mod description;
+mod distance;
 mod hand_over;
 mod leader;
 mod members;
+mod priority;
 mod proposer;
 mod quorum;
 mod recovery;
@@ -45,6 +47,7 @@ use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 pub(crate) use self::commands::Outcome;
+pub use self::priority::LEADER_PRIORITY_WAIT;
 use self::proposer::Proposer;
 pub(crate) use self::rollback::OtherHistory;
 pub use self::status::Calendar;
@@ -108,6 +111,8 @@ pub struct Group {
     elections: Arc<Elections>,
     calendar: OnceLock<Calendar>,
     description: description::Description,
+    priority: OnceLock<priority::Priority>,
+    started: Instant,
     proposer: Arc<Proposer>,
     clock: Arc<dyn Clock>,
     pub(crate) admin_log: AdminLog,
@@ -216,6 +221,8 @@ impl Group {
             elections,
             calendar: OnceLock::new(),
             description: description::Description::default(),
+            priority: OnceLock::new(),
+            started: Instant::now(),
             proposer,
             clock: Arc::clone(&options.clock),
             admin_log: AdminLog::new(options.admin_log, options.clock),

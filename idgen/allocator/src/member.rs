@@ -139,6 +139,9 @@ impl AllocatorMember {
             has_pools: true,
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             label: self.group().and_then(|group| group.label()),
+            leader_priority: self.group().map_or(0, |group| group.leader_priority()),
+            uptime: self.group().map(|group| group.uptime()).unwrap_or_default(),
+            needed_round_trip_ms: self.group().and_then(|group| group.needed_round_trip_ms()),
             free_bytes: self.group().and_then(|group| group.free_bytes()),
             write_time: self.group().map(|group| group.write_time()).unwrap_or_default(),
             cannot_call: self.group().and_then(|group| group.cannot_call()),
@@ -286,7 +289,13 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
             let _ = done.send(Ok(()));
         }
         let chores = async {
-            tokio::join!(group.wait_for_first_commit(), group.keep_up(), group.hand_over_when_sick());
+            tokio::join!(
+                group.wait_for_first_commit(),
+                group.keep_up(),
+                group.hand_over_when_sick(),
+                group.hand_over_by_priority(),
+                group.time_late_members(),
+            );
             std::future::pending().await
         };
         let why = tokio::select! {

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::{HeaderMap, Response};
+use http::{HeaderMap, Response, StatusCode};
+use hyper::body::Incoming;
 use openraft::alias::VoteOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
@@ -205,6 +206,12 @@ impl Peer {
         let answer = self.channel.call(path, headers, body.into(), within).await;
         self.peers.log_refusal(self.node_id, &answer);
         answer
+    }
+
+    /// Calls the member, and returns its answer as soon as that begins. `None` if it gives none, or refuses.
+    pub(crate) async fn stream(&self, path: &'static str, body: Bytes, within: Duration) -> Option<Incoming> {
+        let answer = self.channel.begin(path, self.headers.clone(), body, within).await.ok()?;
+        (answer.status() == StatusCode::OK).then(|| answer.into_body())
     }
 
     /// Whether the member has already acknowledged the request's `prev_log_id` in the same term.

@@ -11,7 +11,7 @@ use crate::ports::clock::Clock;
 use crate::ports::entropy::Entropy;
 use crate::transport::RoundTrip;
 
-/// How long sending and installing a snapshot may take. Snapshots have some twenty megabytes at most.
+/// How long a member may take to install a snapshot that has arrived. Snapshots have some twenty megabytes at most.
 const INSTALL_TIMEOUT_MS: u64 = 60_000;
 
 /// The options of a member.

@@ -45,6 +45,11 @@ pub(crate) mod path {
     pub(crate) const PATTERN: &str = "/allocator/pattern";
     pub(crate) const EXPORT: &str = "/allocator/export";
 
+    /// Whether the call's request or answer can have megabytes, whatever its question is.
+    pub(crate) fn may_be_large(path: &str) -> bool {
+        matches!(path, SNAPSHOT | STATUS | LEASES | GRANTS | AUDIT | EXPORT)
+    }
+
     /// Whether the call carries commands for the log.
     pub(crate) fn has_commands(path: &str) -> bool {
         matches!(path, SUBMIT | TAKE | REPLACE)
@@ -99,6 +104,14 @@ pub(crate) struct Hello {
     pub(crate) version: Option<String>,
     /// The label of the node in its process, if it serves IDs.
     pub(crate) label: Option<String>,
+    /// Its `cluster.leader_priority`.
+    #[serde(default)]
+    pub(crate) leader_priority: u32,
+    /// How long it has run as a member. Not sent by older versions.
+    #[serde(default)]
+    pub(crate) uptime: Duration,
+    /// What its `cluster.round_trip` should be, in milliseconds, if that is too short for the other members.
+    pub(crate) needed_round_trip_ms: Option<u64>,
 }
 
 /// Whether a member's data can be trusted in Raft, or how far its recovery is. `group::recovery` has the rules.

@@ -97,6 +97,16 @@ impl RoundTrip {
     pub(crate) fn scale(self, timeout: Duration) -> Duration {
         timeout.mul_f64(self.0.div_duration_f64(Self::NEARBY).max(1.0))
     }
+
+    /// By how much [`Self::scale`] stretches a timeout, rounded down.
+    pub(crate) fn whole_factor(self) -> u32 {
+        u32::try_from(self.allowed().as_millis() / Self::NEARBY.as_millis()).unwrap_or(u32::MAX)
+    }
+
+    /// The round trip that the stretched timeouts fit.
+    pub(crate) fn allowed(self) -> Duration {
+        self.0.max(Self::NEARBY)
+    }
 }
 
 impl Connections {

@@ -384,12 +384,29 @@ pub struct Condition {
     /// If this member leads: since when, in Unix milliseconds and to about a second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leads_since_ms: Option<u64>,
+    /// The round trip from this member to each other one that answers, in microseconds: the fastest of ten polls.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub round_trips_us: BTreeMap<u64, u64>,
+    /// What `cluster.round_trip` should be, in milliseconds, if it is too short on a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needed_round_trip_ms: Option<u64>,
+    /// The members' `cluster.leader_priority` when they last answered, unless that is 0.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub leader_priorities: BTreeMap<u64, u32>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
     #[serde(skip)]
     pub commit_error: Option<String>,
 }
 
 impl Condition {
+    /// The round trip to a member, in milliseconds.
+    pub fn round_trip_ms(&self, member: u64) -> Option<f64> {
+        self.round_trips_us.get(&member).map(|us| f64::from(u32::try_from(*us).unwrap_or(u32::MAX)) / 1e3)
+    }
+
+    /// The largest value of `cluster.round_trip`, in milliseconds.
+    pub const MAX_ROUND_TRIP_MS: u64 = 500;
+
     /// Clocks that differ by more than this many milliseconds are wrong. The alerts have the same limit.
     pub const CLOCK_TOLERANCE_MS: u64 = stint_idgen::allocator::MAX_DRIFT.as_secs() * 1_000;
 

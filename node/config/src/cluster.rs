@@ -42,6 +42,8 @@ pub struct ClusterConfig {
     /// The expected network round-trip time, by which the cluster's timeouts are scaled.
     #[serde(with = "text::one")]
     pub round_trip: Span,
+    /// A leader hands over to a healthy voter whose priority is higher.
+    pub leader_priority: u32,
     /// The most IDs of an ordered namespace that the leader commits in advance.
     pub ordered_window: u64,
     /// Mutual TLS.

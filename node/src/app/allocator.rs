@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context;
-use stint_allocator::group::{GroupOptions, Storage};
+use stint_allocator::group::{GroupOptions, LEADER_PRIORITY_WAIT, Storage};
 use stint_allocator::log_store::LogStore;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions, MemberTask};
 use stint_allocator::server::RpcServer;
@@ -20,7 +20,7 @@ use stint_model::domain::periods::period_at;
 use stint_model::ports::error_chain::Chain;
 use stint_service::health::{Allocators, Health};
 use stint_tasks::lifecycle::Tasks;
-use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool_metrics};
+use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool_metrics, round_trip_metrics};
 
 use self::own_node::start_own_node;
 use super::api::configured_keys;
@@ -109,13 +109,15 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let (measured, pools) = (Arc::clone(&member), pool_metrics(&registry));
     background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
     let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
-    let ordered_window = config.cluster.ordered_window;
+    let round_trips = round_trip_metrics(&registry);
+    let (ordered_window, leader_priority) = (config.cluster.ordered_window, config.cluster.leader_priority);
     background.start_endless("clock metrics", async move {
         // These are settings of the group, which exists only once the member has joined it.
         let group = measured.joined().await;
         group.use_calendar(period_at);
         group.use_ordered_window(ordered_window);
-        group.report_condition(&gauges).await;
+        group.use_leader_priority(leader_priority, LEADER_PRIORITY_WAIT);
+        tokio::join!(group.report_condition(&gauges), group.report_round_trips(&round_trips));
     });
     let (admin_address, front) = match bound {
         Bound::Admin(admin_listener) => {

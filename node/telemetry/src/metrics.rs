@@ -40,7 +40,7 @@ use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
 use parking_lot::{Mutex, RwLock};
 use process::ProcessMetrics;
-pub use raft::{condition_metrics, member_metrics, pool_metrics};
+pub use raft::{condition_metrics, member_metrics, pool_metrics, round_trip_metrics};
 pub use resp::RespMetrics;
 pub use sign_ins::SignInMetrics;
 pub use snowflake::{Discard, SnowflakeMetrics};

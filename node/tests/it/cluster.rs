@@ -8,6 +8,7 @@ mod identity;
 mod lost;
 mod members;
 mod older_data;
+mod regions;
 mod rpc;
 mod settings;
 mod sickness;

@@ -4,6 +4,8 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hyper::service::service_fn;
+use stint_testbed::eventually;
+use stint_testbed::tcp_proxy::TcpProxy;
 use tokio::net::TcpListener;
 use tokio::sync::{Barrier, Notify};
 use tokio::task::JoinSet;
@@ -20,6 +22,8 @@ const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 struct Server {
     /// How many connections were accepted.
     accepted: AtomicUsize,
+    /// How many calls to `/member/hello` have arrived.
+    greetings: AtomicUsize,
     together: Barrier,
     /// Notified when a call with the body `never` (which gets no answer) arrives, and when the server stops working on
     /// it.
@@ -40,7 +44,8 @@ impl Drop for Working {
 
 async fn answer(server: Arc<Server>, call: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
     let (head, body) = call.into_parts();
-    let text = body.collect().await.unwrap().to_bytes();
+    server.greetings.fetch_add((head.uri.path() == path::HELLO).into(), Ordering::Relaxed);
+    let text = body.collect().await.map(http_body_util::Collected::to_bytes).unwrap_or_default();
     let header = |name: &'static str| head.headers.get(name).map_or("-", |value| value.to_str().unwrap());
     let mut response = Response::new(Full::new(text.clone()));
     match &text[..] {
@@ -68,7 +73,14 @@ async fn answer(server: Arc<Server>, call: Request<Incoming>) -> Result<Response
 /// A server, a channel to it, and the server's tasks.
 async fn served() -> (Arc<Server>, Channel, JoinSet<()>) {
     let (began, ended, cut) = (Notify::new(), Notify::new(), Notify::new());
-    let server = Server { accepted: AtomicUsize::new(0), together: Barrier::new(TOGETHER), began, ended, cut };
+    let server = Server {
+        accepted: AtomicUsize::new(0),
+        greetings: AtomicUsize::new(0),
+        together: Barrier::new(TOGETHER),
+        began,
+        ended,
+        cut,
+    };
     let server = Arc::new(server);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let channel = channel_to(&listener);
@@ -174,4 +186,44 @@ async fn a_server_that_no_longer_answers_ends_even_a_long_call() {
     let calling = say(&channel, "hello", Duration::from_mins(10));
     let error = timeout(DEADLINE, calling).await.expect("the call ends").unwrap_err();
     assert!(matches!(error, CallError::Broken { .. }), "{error:?}");
+}
+
+/// A channel to the same server through a link with 2 Mbit/s.
+async fn through_a_slow_link(direct: &Channel) -> (Channel, TcpProxy) {
+    let link = TcpProxy::to(direct.address().rsplit(':').next().unwrap().parse().unwrap()).await;
+    link.throttle(250_000);
+    (Channel::new(&format!("127.0.0.1:{}", link.port()), Arc::new(TcpDialer), Connections::default()), link)
+}
+
+#[tokio::test]
+async fn a_large_call_outlasts_its_deadline_while_its_bytes_move_and_breaks_no_small_one() {
+    let (server, direct, _tasks) = served().await;
+    let (channel, _link) = through_a_slow_link(&direct).await;
+    // Each direction takes over two seconds.
+    let (body, within) = (Bytes::from(vec![7; 600_000]), Duration::from_secs(2));
+    let small_calls = async {
+        let mut pace = tokio::time::interval(Duration::from_millis(100));
+        loop {
+            say(&channel, "yes", within).await.unwrap();
+            pace.tick().await;
+        }
+    };
+    let answer = tokio::select! {
+        answer = channel.call(path::SNAPSHOT, HeaderMap::new(), body.clone(), within) => answer.unwrap(),
+        never = small_calls => never,
+    };
+    assert!(*answer.body() == body);
+    assert_eq!(server.accepted.load(Ordering::Relaxed), 2);
+}
+
+#[tokio::test]
+async fn a_large_call_ends_once_its_bytes_stop() {
+    let (server, direct, _tasks) = served().await;
+    let (channel, link) = through_a_slow_link(&direct).await;
+    let calling = channel.call(path::SNAPSHOT, HeaderMap::new(), vec![7; 10 << 20].into(), Duration::from_secs(1));
+    let (ended, ()) = tokio::join!(timeout(DEADLINE, calling), async {
+        eventually("a piece has arrived", || async { server.greetings.load(Ordering::Relaxed) > 1 }).await;
+        link.throttle(1);
+    });
+    assert!(matches!(ended, Ok(Err(CallError::Silent { .. }))), "{ended:?}");
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep};
 
+pub(super) use self::disk::SLOW_WRITE;
 use self::disk::{DiskLog, DiskSample};
 use self::leaders::{LeaderLog, Leadership};
 pub(super) use self::silence::SilenceLog;

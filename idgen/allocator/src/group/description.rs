@@ -41,6 +41,8 @@ impl Group {
             condition.versions.extend(version.map(|version| (member, version)));
             condition.labels.extend(label.map(|label| (member, label)));
         }
+        let priorities = condition.versions.keys().map(|&member| (member, self.priority_of(member)));
+        condition.leader_priorities = priorities.filter(|(_, priority)| *priority > 0).collect();
         condition.leads_since_ms = self.note_leadership();
     }
 }

@@ -72,7 +72,7 @@ impl Group {
         fitting.map(|hello| hello.node_id).collect()
     }
 
-    fn can_elect(&self, members: &BTreeSet<NodeId>) -> bool {
+    pub(super) fn can_elect(&self, members: &BTreeSet<NodeId>) -> bool {
         self.voter_sets().iter().all(|voters| has_majority(voters, members))
     }
 

@@ -83,7 +83,7 @@ impl Group {
     }
 
     /// Resolves when a member other than `leader` leads.
-    async fn leader_replaced(&self, leader: NodeId) {
+    pub(super) async fn leader_replaced(&self, leader: NodeId) {
         let mut metrics = self.raft.metrics();
         while metrics.borrow_watched().current_leader.is_none_or(|current| current == leader) {
             if metrics.changed().await.is_err() {
@@ -108,6 +108,11 @@ impl Group {
         } else {
             self.leader_heard.lock().map(|heard| heard.elapsed())
         }
+    }
+
+    /// Whether this member leads, and `member` answers its heartbeats.
+    pub(super) fn hears(&self, member: NodeId) -> bool {
+        silence(&self.raft.metrics().borrow_watched(), member).is_some_and(|time| time < self.scaled(CONTACT_TIMEOUT))
     }
 
     /// Records a request for this member's vote. If the candidate has a longer log, or an equal log and a higher

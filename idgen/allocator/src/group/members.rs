@@ -148,14 +148,24 @@ impl Group {
     }
 
     async fn transfer(&self, to: Option<NodeId>) -> Result<(), MemberError> {
-        let own = self.identity.node_id;
-        if to == Some(own) {
+        if to == Some(self.identity.node_id) {
             return Ok(());
         }
+        let to = self.check_transfer(to).await?;
+        tracing::info!(to, "handing over the leadership, as requested or before a stop");
+        self.transfer_to(to).await
+    }
+
+    /// Checks that `to`, or else any voter, can take over the leadership, and returns that voter.
+    pub(super) async fn check_transfer(&self, to: Option<NodeId>) -> Result<NodeId, MemberError> {
         // The new leader needs the votes of a majority.
         self.check_majority(&self.future_voters()).await?;
-        let to = self.successor(to).await?;
-        tracing::info!(to, "handing over the leadership, as requested or before a stop");
+        self.successor(to).await
+    }
+
+    /// Hands over to a voter that has passed [`Self::check_transfer`], and waits until it leads.
+    pub(super) async fn transfer_to(&self, to: NodeId) -> Result<(), MemberError> {
+        let own = self.identity.node_id;
         self.raft.trigger().transfer_leader(to).await.map_err(|_| self.no_leader())?;
         let began = Instant::now();
         let within = self.scaled(TRANSFER_TIMEOUT) + self.write_time().min(STALLED_AFTER) * WRITES_PER_ELECTION;

@@ -4,6 +4,7 @@
 //! a change, the group stops permanently, because undoing the change needs a majority too. So the leader first waits
 //! for heartbeats: every running voter answers one within tens of milliseconds.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use openraft::async_runtime::WatchReceiver;
@@ -77,7 +78,8 @@ impl Group {
         }
     }
 
-    /// The voter that can take over leadership: `to` if given, otherwise the one with the most complete log.
+    /// The voter that can take over leadership: `to` if given. Otherwise it is the one with the highest priority among
+    /// those that can, and then with the most complete log.
     pub(super) async fn successor(&self, to: Option<NodeId>) -> Result<NodeId, MemberError> {
         let own = self.identity.node_id;
         let voters: BTreeSet<_> = self.voters().into_iter().filter(|voter| *voter != own).collect();
@@ -91,7 +93,7 @@ impl Group {
         loop {
             let answering = self.answering(asked);
             let lags = candidates.intersection(&answering).map(|&voter| (self.lag(voter), voter));
-            let best = lags.min();
+            let best = lags.min_by_key(|&(lag, voter)| (lag > MAX_LAG, Reverse(self.priority_of(voter)), lag));
             match best {
                 Some((lag, voter)) if lag <= MAX_LAG => return Ok(voter),
                 _ if asked.elapsed() < self.scaled(CONTACT_TIMEOUT) => sleep(POLL_INTERVAL).await,

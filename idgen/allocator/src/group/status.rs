@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use hyper::body::Incoming;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
 use serde::Serialize;
@@ -80,8 +81,16 @@ impl Group {
 
     /// Forwards a query to the leader. `None` unless another member leads and answers. Only the leader knows the
     /// followers' lag, and a member that was removed doesn't learn of later changes.
-    pub(crate) async fn leaders_answer(&self, path: &'static str, question: &[u8]) -> Option<Bytes> {
-        Some(self.ask_leader(path, None, question.to_vec(), self.scaled(LEADER_TIMEOUT)).await?.ok()?.into_body())
+    ///
+    /// The answer is passed on while it arrives, so that the caller sees the progress of a large one.
+    pub(crate) async fn leaders_answer(&self, path: &'static str, question: Bytes) -> Option<Incoming> {
+        let (leader, member) = self.other_leader()?;
+        let peer = self.peers.peer(leader, &member);
+        tokio::select! {
+            biased;
+            answer = peer.stream(path, question, self.scaled(LEADER_TIMEOUT)) => answer,
+            () = self.leader_replaced(leader) => None,
+        }
     }
 
     /// One namespace, as this member knows it.
@@ -146,6 +155,7 @@ impl Group {
             }
         });
         self.describe_members(&mut condition);
+        self.describe_distances(&mut condition);
         condition.has_working_leader = Some(self.working_leader().is_some());
         condition.ordered_window = Some(self.proposer.windows.lock().largest);
         let answering: Vec<_> = self.survey.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();

@@ -13,6 +13,7 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
+use super::distance::RoundTrips;
 use crate::network::Peers;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Condition;
@@ -40,6 +41,7 @@ pub(super) struct Survey {
     clock: Arc<dyn Clock>,
     /// The last answer of each member, and the monotonic time of its arrival.
     last: Mutex<BTreeMap<NodeId, (Hello, Duration)>>,
+    pub(super) round_trips: RoundTrips,
 }
 
 /// The latest time that a majority of the voters has reached.
@@ -52,7 +54,7 @@ pub(super) struct MajorityTime {
 
 impl Survey {
     pub(super) fn new(node_id: NodeId, raft: Raft, state: StateMachine, peers: Peers, clock: Arc<dyn Clock>) -> Self {
-        Self { node_id, raft, state, peers, clock, last: Mutex::default() }
+        Self { node_id, raft, state, peers, clock, last: Mutex::default(), round_trips: RoundTrips::default() }
     }
 
     /// Polls all other members for their [`Hello`], and stores the answers.
@@ -79,7 +81,10 @@ impl Survey {
         let arrived = self.clock.monotonic();
         // If this process was suspended meanwhile, the answer can be older than the timeout.
         let hello = hello.filter(|hello| hello.incarnation == member.incarnation && arrived <= asked + within);
-        self.last.lock().extend(hello.clone().map(|hello| (node_id, (hello, arrived))));
+        if let Some(hello) = &hello {
+            self.last.lock().insert(node_id, (hello.clone(), arrived));
+            self.round_trips.note(node_id, arrived.saturating_sub(asked));
+        }
         (node_id, hello)
     }
 
@@ -102,6 +107,10 @@ impl Survey {
 
     pub(super) fn free_bytes(&self, node_id: NodeId) -> Option<u64> {
         self.last.lock().get(&node_id)?.0.free_bytes
+    }
+
+    pub(super) fn leader_priority(&self, node_id: NodeId) -> u32 {
+        self.last.lock().get(&node_id).map_or(0, |(hello, _)| hello.leader_priority)
     }
 
     /// The members' last answers, however old.

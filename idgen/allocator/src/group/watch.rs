@@ -128,7 +128,8 @@ impl Group {
             condition.free_bytes.extend(free.map(|free| (member, free)));
             if self.survey.is_recovering(member) || (member == own && self.standing() != Standing::Whole) {
                 condition.recovering.insert(member);
-            } else if self.stuck_for(member).is_some() {
+            } else if self.stuck_for(member).is_some() && (member == own || self.hears(member)) {
+                // A member that has just died makes no progress either, and its last poll is still current.
                 condition.stuck.insert(member);
             }
         }

@@ -134,11 +134,7 @@ impl RemoteAllocator {
             }
             sleep_until(began + shortest).await;
         };
-        let answer = tokio::select! {
-            biased;
-            answer = channel.call(path, headers, body, shortest.max(deadline - began)) => answer,
-            () = hopeless => Err(CallError::Silent { address: channel.address().to_owned(), waited: began.elapsed() }),
-        };
+        let answer = channel.call_unless(path, headers, body, shortest.max(deadline - began), hopeless).await;
         if answer.is_ok() || began.elapsed() >= shortest / 2 {
             self.roster.lock().set_avoided(channel.address(), answer.is_err());
         }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::header::HeaderValue;
 use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode};
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Either, Full, Limited};
 use hyper::body::Incoming;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
@@ -42,13 +42,19 @@ const COMMAND_PATIENCE: Duration = Duration::from_millis(300);
 /// How long a change of members waits for an election. It is longer than for commands, because nodes retry it later.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(1);
 
+/// The questions that a follower passes on to the leader. If the leader doesn't answer, the follower does.
+const FOR_THE_LEADER: [&str; 7] =
+    [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::GRANTS, path::EXPORT];
+
 type Answer = Result<Bytes, Refusal>;
+/// This member's own answer, or the leader's.
+type Body = Either<Full<Bytes>, Incoming>;
 
 /// Answers one call.
 pub(super) async fn answer(
     member: Arc<AllocatorMember>,
     call: Request<Incoming>,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+) -> Result<Response<Body>, Infallible> {
     let (head, body) = call.into_parts();
     let answering = answer_if_allowed(&member, &head, body);
     // A follower passes the trace on to the leader.
@@ -68,7 +74,7 @@ async fn answer_if_allowed(
     member: &AllocatorMember,
     Parts { uri, headers, .. }: &Parts,
     body: Incoming,
-) -> Result<Response<Full<Bytes>>, Refusal> {
+) -> Result<Response<Body>, Refusal> {
     let path = uri.path();
     member.admit(headers).inspect_err(|refusal| tracing::warn!(%refusal, path, "a call was refused"))?;
     let Some(max_body) = max_body(path) else { return Ok(with_status(StatusCode::NOT_FOUND, "")) };
@@ -83,14 +89,12 @@ async fn answer_if_allowed(
     let body = body.to_bytes();
     match path {
         path::HELLO => {
-            return Ok(Response::new(Full::new(json(
-                &member.hello(serde_json::from_slice(&body).unwrap_or_default()),
-            ))));
+            return Ok(with_body(json(&member.hello(serde_json::from_slice(&body).unwrap_or_default()))));
         }
         path::JOIN => {
             let JoinRequest { cluster_id } = serde_json::from_slice(&body).map_err(Refusal::unreadable)?;
             member.join(&cluster_id).await?;
-            return Ok(Response::new(Full::default()));
+            return Ok(with_body(Bytes::new()));
         }
         _ => {}
     }
@@ -98,7 +102,15 @@ async fn answer_if_allowed(
         Refusal::new(RefusalKind::Empty, format!("node {} belongs to no cluster yet", member.identity().node_id))
     })?;
     if is_raft {
-        return Ok(Response::new(Full::new(answer_member(group, path, headers, body).await?)));
+        return Ok(with_body(answer_member(group, path, headers, body).await?));
+    }
+    if !headers.contains_key(SENDER)
+        && let Some(path) = FOR_THE_LEADER.into_iter().find(|known| *known == path)
+        && let Some(answer) = Box::pin(group.leaders_answer(path, body.clone())).await
+    {
+        let mut response = Response::new(Either::Right(answer));
+        describe_group(group, path, response.headers_mut());
+        return Ok(response);
     }
     answer_for_group(group, path, headers, &body).await
 }
@@ -109,7 +121,7 @@ async fn answer_for_group(
     path: &str,
     headers: &HeaderMap,
     body: &[u8],
-) -> Result<Response<Full<Bytes>>, Refusal> {
+) -> Result<Response<Body>, Refusal> {
     let open_call = path::has_commands(path).then(|| group.open_call()).transpose()?;
     if open_call.is_some() {
         group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
@@ -132,7 +144,7 @@ async fn answer_for_group(
         }
         _ => (answer_client(group, path, was_passed_on, body).await?, None),
     };
-    let mut response = Response::new(Full::new(answer));
+    let mut response = with_body(answer);
     Progress::put_into(progress, response.headers_mut());
     describe_group(group, path, response.headers_mut());
     Ok(response)
@@ -274,15 +286,6 @@ async fn recorded(group: &Group, command: &Command, running: impl Future<Output 
 
 /// Answers the calls that have no commands.
 async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
-    if !was_passed_on
-        && let Some(path) =
-            [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::GRANTS, path::EXPORT]
-                .into_iter()
-                .find(|known| *known == path)
-        && let Some(answer) = group.leaders_answer(path, body).await
-    {
-        return Ok(answer);
-    }
     match path {
         path::MEMBERS => {
             let change: MemberChange = serde_json::from_slice(body).map_err(Refusal::unreadable)?;
@@ -333,8 +336,12 @@ fn json(answer: &impl serde::Serialize) -> Bytes {
     serde_json::to_vec(answer).expect("a value in memory always has a JSON form").into()
 }
 
-fn with_status(status: StatusCode, message: impl Into<Bytes>) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(message.into()));
+fn with_body(body: Bytes) -> Response<Body> {
+    Response::new(Either::Left(Full::new(body)))
+}
+
+fn with_status(status: StatusCode, message: impl Into<Bytes>) -> Response<Body> {
+    let mut response = with_body(message.into());
     *response.status_mut() = status;
     response
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::ports::coordination::Condition;
 use stint_service::cluster::{Bound, Finding};
 use stint_telemetry::failing::Failing;
 use utoipa::ToSchema;
@@ -170,6 +171,18 @@ impl Advice {
                 "stintquorumatrisk",
                 format!("{} unable to connect to the leader", allocators(names)),
                 "Check the firewall and the name servers there. A node that reaches no other allocator gets no new IDs.",
+            ),
+            Finding::AllocatorsDistant(ms) => Self::new(
+                "allocators-distant",
+                "stintelectionsfrequent",
+                "the allocators are too far apart for their timeouts, so a failover may fail",
+                if *ms > Condition::MAX_ROUND_TRIP_MS {
+                    "Move the allocators closer together: no value of cluster.round_trip is long enough.".to_owned()
+                } else {
+                    format!(
+                        "Set cluster.round_trip to {ms}ms on all allocators and nodes, and restart them one at a time."
+                    )
+                },
             ),
             Finding::PatternPaused { prefix, compact } => Self::new(
                 "pattern-paused",

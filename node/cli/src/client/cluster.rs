@@ -52,6 +52,13 @@ pub(super) async fn run(
         }
     }
     console.note(done);
+    // The transfer has worked, also if the status can't be read.
+    if matches!(command, ClusterCommand::Transfer(_))
+        && let Ok((cluster, _)) = read_status(access).await
+        && let Some(warning) = layout::preferred_voter(&cluster)
+    {
+        console.note(warning);
+    }
     Ok(())
 }
 

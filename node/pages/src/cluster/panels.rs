@@ -9,6 +9,7 @@ use stint_idgen::allocator::HolderStatus;
 use stint_model::domain::certificate::{CertificateProblem, ServedCertificate, TlsPort};
 use stint_model::domain::database::Replica;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::coordination::Condition;
 use stint_service::cluster::{Contact, Member, MemberState, Overview, ReservedIds};
 
 /// How many rows a table shows.
@@ -136,11 +137,22 @@ fn allocators(overview: &Overview) -> Vec<Row> {
         let row = Row::new(&member.name, level, state, behind.as_deref().unwrap_or("–"));
         let version = member.version.map(|version| format!(", version {version}")).unwrap_or_default();
         match member.number {
-            Some(number) => Row { name: format!("Member {number}"), detail: Some(row.name + &version), ..row },
+            Some(number) => {
+                let detail = Some(row.name + &version + &place(&overview.condition, number));
+                Row { name: format!("Member {number}"), detail, ..row }
+            }
             None => row,
         }
     };
     members.into_iter().map(row).collect()
+}
+
+/// A member's round trip from the member that has made the status, and its priority, each after a comma.
+fn place(condition: &Condition, member: u64) -> String {
+    let round_trip =
+        condition.round_trip_ms(member).map(|ms| format!(", round trip {ms:.0$}\u{a0}ms", usize::from(ms < 10.0)));
+    let priority = condition.leader_priorities.get(&member).map(|priority| format!(", priority\u{a0}{priority}"));
+    round_trip.into_iter().chain(priority).collect()
 }
 
 fn leadership(overview: &Overview) -> Option<String> {

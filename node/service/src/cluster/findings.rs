@@ -80,6 +80,8 @@ pub enum Finding {
     AllocatorsBehind(Vec<String>),
     /// Some allocators receive the leader's entries, but can't connect to the leader.
     AllocatorsOneWay(Vec<String>),
+    /// The allocators are further apart than `cluster.round_trip` allows. It should be this many milliseconds.
+    AllocatorsDistant(u64),
     /// After a restore, new namespaces with this prefix grant no IDs until an operator sets the ID at which they begin.
     PatternPaused { prefix: NamespaceName, compact: bool },
     /// After a restore, these namespaces grant no IDs until an operator sets the ID at which each continues.
@@ -209,6 +211,8 @@ impl Overview {
         findings.extend(invalid_certificates);
         let used_up: BTreeSet<_> = self.all_namespaces().filter(|it| it.left() == 0).map(|it| &it.name).collect();
         findings.extend(self.few_ids(&used_up));
+        // Members that are too far away can look silent.
+        findings.extend(self.condition.needed_round_trip_ms.map(Finding::AllocatorsDistant));
         findings.extend(self.failed_allocators());
         findings.extend(one_way);
         findings.extend(self.clocks_and_disks());

@@ -148,11 +148,12 @@ impl AllocatorHost {
         pending().await
     }
 
-    /// Records that the member takes part in the cluster, as soon as it does, and chooses the size of its windows.
+    /// Records that the member takes part in the cluster, as soon as it does, and chooses its settings.
     async fn record_start(&self, member: &AllocatorMember) -> Infallible {
         let group = member.joined().await;
         // Members needn't agree on the size, and one with 0 stands for an older version.
         group.use_ordered_window(*self.seat.lock().random.pick(&[0, 3, 20, 10_000, 10_000]));
+        group.use_leader_priority(self.plan.priorities.get(&self.name).copied().unwrap_or(0), self.plan.priority_wait);
         let (node_id, incarnation) = (member.identity().node_id, member.identity().incarnation.clone());
         self.history.record(&Event::TakesPart { node_id, incarnation });
         pending().await

@@ -132,7 +132,12 @@ impl Platter {
         self.contents().slow = slow;
     }
 
-    /// Makes each flush take this much longer, permanently.
+    /// Ends the delays for the flushes that haven't begun yet.
+    pub(crate) fn remove_delay(&self) {
+        self.contents().extra_delay = Duration::ZERO;
+    }
+
+    /// Makes each flush take this much longer.
     pub(crate) fn add_delay(&self, delay: Duration) {
         self.contents().extra_delay += delay;
     }

@@ -48,3 +48,8 @@ fn a_seed_has_one_trace() {
         if first == second { Ok(()) } else { Err(format!("one run says {first:?}, the next {second:?}")) }
     });
 }
+
+#[test]
+fn a_preferred_member_that_keeps_failing_takes_the_lead_at_most_three_times_in_ten_minutes() {
+    seeds::all([0, 1].map(|n| world::FIRST_FOR_PRIORITY + n), |seed| seeds::run_in_child(seed).map(drop));
+}

@@ -4,6 +4,7 @@
 mod backup;
 mod lasting;
 mod member_changes;
+mod relapses;
 mod rivals;
 
 use std::collections::BTreeSet;
@@ -16,6 +17,7 @@ use turmoil::Sim;
 
 pub(crate) use self::lasting::LastingFaults;
 use self::member_changes::MemberChanges;
+pub(crate) use self::relapses::Relapses;
 use crate::allocators::Setup;
 use crate::history::Event;
 use crate::holders::HolderHost;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use stint_allocator::group::LEADER_PRIORITY_WAIT;
 use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{MAX_WORKER_WAIT, NamespaceName, NamespaceSpec};
 
@@ -44,6 +45,18 @@ pub(crate) struct Plan {
     pub(crate) sickness: Option<Sickness>,
     /// Whether the nodes draw only ordered IDs, and the only faults are changes of the leader.
     pub(crate) has_rival_leaders: bool,
+    /// The `cluster.leader_priority` of each allocator's host, and how long a preferred member must be well.
+    pub(crate) priorities: BTreeMap<String, u32>,
+    pub(crate) priority_wait: Duration,
+    /// The only fault of a run in which the first allocator is preferred, but keeps failing.
+    pub(crate) relapse: Option<Relapse>,
+}
+
+/// What happens to the preferred member once a minute.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Relapse {
+    Restart,
+    HungDisk,
 }
 
 /// A fault that never ends.
@@ -89,7 +102,14 @@ impl Plan {
             wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),
             sickness: None,
             has_rival_leaders: false,
+            priorities: BTreeMap::new(),
+            // Far below the real wait, so that hand-overs meet the other faults.
+            priority_wait: random.ms(300..=2_000),
+            relapse: None,
         };
+        if random.chance(60) {
+            plan.priorities = plan.allocators.iter().map(|host| (host.clone(), *random.pick(&[0, 1, 2]))).collect();
+        }
         // No restores together with large clock jumps: after a restore, a worker ID's next lease begins at once by the
         // allocators' clocks, so these must be about right.
         plan.restores &= !plan.wild_clocks;
@@ -112,6 +132,18 @@ impl Plan {
     pub(crate) fn draw_for_order(random: &mut Random) -> Self {
         let chaos = Duration::from_secs(20);
         Self { has_rival_leaders: true, chaos, workers_left: None, ..Self::draw(random) }
+    }
+
+    /// A plan in which the first allocator is preferred, but keeps failing. It has few clients, because it runs long.
+    pub(crate) fn draw_for_priority(random: &mut Random, relapse: Relapse) -> Self {
+        let mut plan = Self { relapse: Some(relapse), workers_left: None, wrong_clock_ms: None, ..Self::draw(random) };
+        plan.priorities = [(plan.allocators[0].clone(), 1)].into();
+        plan.priority_wait = LEADER_PRIORITY_WAIT;
+        plan.allocators.truncate(3);
+        plan.founders.retain(|node_id, _| *node_id <= 3);
+        plan.holders.truncate(1);
+        plan.raw_clients.clear();
+        plan
     }
 
     /// The shortest round trip.

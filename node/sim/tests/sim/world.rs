@@ -16,9 +16,9 @@ use crate::holders::{HolderHost, IDS, SNOWFLAKES};
 use crate::invariants::progress_after_healing::{self, Progress};
 use crate::invariants::{progress_with_a_majority, replicas_agree, time_follows_majority};
 use crate::kinds;
-use crate::nemesis::{LastingFaults, Nemesis};
+use crate::nemesis::{LastingFaults, Nemesis, Relapses};
 use crate::operator::Operator;
-use crate::plan::{Plan, Sickness};
+use crate::plan::{Plan, Relapse, Sickness};
 use crate::random::Random;
 use crate::raw::{GRANTS, RawHost};
 
@@ -26,6 +26,9 @@ use crate::raw::{GRANTS, RawHost};
 pub(crate) const FIRST_FOR_LIVENESS: u64 = 2_000_001;
 /// The seeds from this one on check the order of IDs from windows.
 pub(crate) const FIRST_FOR_ORDER: u64 = 3_000_001;
+/// In the seeds from this one on, a preferred member keeps failing: it restarts in the odd ones, and its disk hangs in
+/// the even ones.
+pub(crate) const FIRST_FOR_PRIORITY: u64 = 4_000_001;
 /// One step of the simulation, which is also the resolution of the network's time.
 const TICK: Duration = Duration::from_millis(4);
 /// How many steps lie between two observations of the members. Every tenth observation also compares their states.
@@ -65,7 +68,9 @@ pub(crate) fn run(seed: u64, trace: Option<&str>) -> Outcome {
     let plan = Arc::new(match seed {
         ..FIRST_FOR_LIVENESS => Plan::draw(&mut random),
         FIRST_FOR_LIVENESS..FIRST_FOR_ORDER => Plan::draw_for_liveness(&mut random),
-        FIRST_FOR_ORDER.. => Plan::draw_for_order(&mut random),
+        FIRST_FOR_ORDER..FIRST_FOR_PRIORITY => Plan::draw_for_order(&mut random),
+        FIRST_FOR_PRIORITY.. if seed % 2 == 1 => Plan::draw_for_priority(&mut random, Relapse::Restart),
+        FIRST_FOR_PRIORITY.. => Plan::draw_for_priority(&mut random, Relapse::HungDisk),
     });
     let mut sim = turmoil::Builder::new()
         .rng_seed(random.next())
@@ -81,6 +86,7 @@ pub(crate) fn run(seed: u64, trace: Option<&str>) -> Outcome {
     world.register(&mut sim);
     let violation = match world.plan.sickness {
         Some(sickness) => world.drive_sick(&mut sim, sickness, random.fork()).err(),
+        None if let Some(relapse) = world.plan.relapse => world.drive_relapses(&mut sim, relapse).err(),
         None if world.plan.has_rival_leaders => world.drive_rivals(&mut sim, Nemesis::new(&world, random.fork())).err(),
         None => world.drive(&mut sim, Nemesis::new(&world, random.fork())).err(),
     };
@@ -196,6 +202,24 @@ impl World {
             looked && sim.elapsed() >= began + 2 * longest
         })?;
         self.history.end();
+        self.history.violation().map_or(Ok(()), Err)
+    }
+
+    /// Runs a cluster for ten minutes, in which its preferred member must get the lead, but not again and again.
+    fn drive_relapses(&self, sim: &mut Sim<'_>, relapse: Relapse) -> Result<(), Violation> {
+        self.until(sim, READY_WITHIN, "the cluster is ready", |_, _| self.operator.is_ready())?;
+        let end = sim.elapsed() + Duration::from_mins(10);
+        let mut relapses = Relapses::new(relapse, sim.elapsed());
+        self.until(sim, Duration::MAX, "the run ends", |sim, looked| {
+            if looked {
+                relapses.go_on(self, sim);
+            }
+            sim.elapsed() >= end
+        })?;
+        let terms = relapses.terms_led;
+        if !(2..=3).contains(&terms.len()) {
+            self.history.violate("hand_overs_back_off", format!("the preferred member has led in the terms {terms:?}"));
+        }
         self.history.violation().map_or(Ok(()), Err)
     }
 

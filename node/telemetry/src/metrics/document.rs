@@ -11,7 +11,7 @@ use stint_model::domain::timestamp::UnixMs;
 use super::{
     AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics,
     IdMetrics, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SignInMetrics,
-    SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics,
+    SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics, round_trip_metrics,
 };
 
 const HEAD: &str = "# Metrics
@@ -77,6 +77,7 @@ fn register_all(registry: &Registry) {
     let raft = member_metrics(registry);
     raft.lag.set(1, 0.0);
     raft.silence.set(1, 0.0);
+    round_trip_metrics(registry).set(1, 0.0);
     raft.namespace_used.set(links, 0.0);
     registry.set_certificate(ServedCertificate {
         port: TlsPort::Cluster,

@@ -97,6 +97,15 @@ pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
     }
 }
 
+/// Registers the metric of the round trips from this member to the others.
+pub fn round_trip_metrics(registry: &Registry) -> GaugePer<u64> {
+    registry.describe_gauge(
+        "stint_raft_member_round_trip_seconds",
+        "Round trip from this member to another one: the fastest of the last ten polls. NaN after some seconds without an answer.",
+    );
+    per(registry, "member", "stint_raft_member_round_trip_seconds")
+}
+
 /// A family of gauges called `name`, with one gauge for each value of `label`.
 fn per<K: Ord + ToString>(registry: &Registry, label: &'static str, name: &'static str) -> GaugePer<K> {
     let registry = registry.clone();

@@ -7,7 +7,7 @@ use crate::disk::STALLED_AFTER;
 use crate::ports::throttle::Throttle;
 
 /// The limit of the alert `StintAllocatorSlow`.
-const SLOW_WRITE: Duration = Duration::from_millis(140);
+pub(in crate::group) const SLOW_WRITE: Duration = Duration::from_millis(140);
 /// Good disks have a slow write now and then, so it takes this many in a row, or one that stalls.
 const SLOW_WRITES: u32 = 3;
 /// The disk is well again after a fast write, and this long without a slow one.

@@ -44,10 +44,12 @@ async fn compact_commands_have_their_own_call_and_an_older_member_gets_one_for_e
         let response = Response::builder().status(if call.uri().path() == path::SUBMIT { 200 } else { 404 });
         std::future::ready(Ok::<_, Infallible>(response.body(Full::<Bytes>::from(Reply::Skipped.encode())).unwrap()))
     });
-    let older_member = async {
+    let serve_one = async || {
         let stream = TokioIo::new(listener.accept().await.unwrap().0);
         Builder::new(TokioExecutor::new()).serve_connection(stream, service).await
     };
+    // Large calls have their own connection.
+    let older_member = async { tokio::join!(serve_one(), serve_one()) };
     let options = RemoteOptions { addresses, secret: None, cluster_id: None, patience: Duration::from_secs(30) };
     let connections = Connections::with_round_trip(Duration::from_secs(1));
     let node = RemoteAllocator::new(options, &(Arc::new(TcpDialer) as _), &connections);

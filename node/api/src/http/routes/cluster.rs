@@ -51,6 +51,9 @@ pub(crate) struct ClusterResponse {
     /// The most IDs of an ordered namespace that the allocator `node_id` commits in advance while it leads. 0 means that
     /// windows are off. Null if that allocator is too old to say.
     ordered_window: Option<u64>,
+    /// What `cluster.round_trip` should be, in milliseconds, if the members are too far apart for its value. A failover
+    /// may then fail.
+    needed_round_trip_ms: Option<u64>,
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
 }
@@ -79,6 +82,11 @@ pub(crate) struct MemberResponse {
     stuck: bool,
     /// Whether the member receives log entries, but can't connect to the leader to pass on requests.
     cannot_call_leader: bool,
+    /// The round trip to it from the allocator that reports this status, in milliseconds: the fastest of the last ten
+    /// polls. Null for that allocator itself, and if the member doesn't respond.
+    round_trip_ms: Option<f64>,
+    /// Its `cluster.leader_priority`. The leader hands over to a healthy voter with a higher one.
+    leader_priority: u32,
 }
 
 /// The result of a reset of the time.
@@ -137,6 +145,8 @@ impl MemberResponse {
             recovering,
             stuck,
             cannot_call_leader,
+            round_trip_ms: condition.round_trip_ms(node_id),
+            leader_priority: condition.leader_priorities.get(&node_id).copied().unwrap_or(0),
         }
     }
 }
@@ -158,6 +168,7 @@ impl ClusterResponse {
             time_ahead_ms: condition.time_ahead_ms,
             commit_error: condition.commit_error.clone(),
             ordered_window: condition.ordered_window,
+            needed_round_trip_ms: condition.needed_round_trip_ms,
             namespaces: status
                 .namespaces
                 .into_iter()
@@ -253,6 +264,7 @@ pub(crate) async fn remove_member(
 /// Transfer leadership
 ///
 /// Makes another allocator the leader. The response is sent once it leads. No request to the cluster is lost.
+/// If another voter has a higher `leader_priority`, it takes the lead back after 30 seconds or more.
 #[utoipa::path(
     post,
     path = "/api/v1/cluster/leader",

@@ -51,8 +51,13 @@ fn members(cluster: &Cluster) -> Table {
         };
         let address = if member.address.is_empty() { "-" } else { &member.address };
         let behind = member.lag.map_or_else(|| "?".to_owned(), |lag| lag.to_string());
-        let mark = if cluster.leader == Some(member.node_id) { "leader" } else { "" };
-        table.row(&[member.node_id.to_string(), address.to_owned(), role.to_owned(), behind, mark.to_owned()]);
+        let notes = [
+            (cluster.leader == Some(member.node_id)).then(|| "leader".to_owned()),
+            member.round_trip_ms.map(|ms| format!("round trip {ms:.0$} ms", usize::from(ms < 10.0))),
+            (member.leader_priority > 0).then(|| format!("priority {}", member.leader_priority)),
+        ];
+        let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(", ");
+        table.row(&[member.node_id.to_string(), address.to_owned(), role.to_owned(), behind, notes]);
     }
     table
 }
@@ -124,6 +129,10 @@ fn verdict(cluster: &Cluster) -> String {
     }
     match (problems.is_empty(), voters) {
         (false, _) => format!("UNHEALTHY: {}", problems.join("; ")),
+        // Scripts wait for "healthy" after each restart, also while they roll out that setting.
+        (true, _) if let Some(ms) = cluster.needed_round_trip_ms => {
+            format!("healthy, but the members are too far apart for a safe failover: {}", round_trip_advice(ms))
+        }
         (true, 1) => "healthy, but if the only voter fails, nodes get no new IDs".to_owned(),
         (true, _) if !cluster.is_leaders_view() => {
             format!(
@@ -133,6 +142,13 @@ fn verdict(cluster: &Cluster) -> String {
         }
         (true, _) => format!("healthy: the group survives the loss of {} of its {voters} voters", (voters - 1) / 2),
     }
+}
+
+fn round_trip_advice(needed_ms: u64) -> String {
+    if needed_ms > Condition::MAX_ROUND_TRIP_MS {
+        return "no value of cluster.round_trip is long enough".to_owned();
+    }
+    format!("set cluster.round_trip to {needed_ms}ms on all allocators and nodes")
 }
 
 fn wrong_clocks(cluster: &Cluster) -> Vec<String> {
@@ -149,6 +165,19 @@ fn wrong_clocks(cluster: &Cluster) -> Vec<String> {
         )
     });
     wrong.chain(ahead).collect()
+}
+
+/// The warning after a transfer, if a priority will undo it.
+pub(super) fn preferred_voter(cluster: &Cluster) -> Option<String> {
+    let leader = cluster.members.iter().find(|member| cluster.leader == Some(member.node_id))?;
+    let voters = cluster.members.iter().filter(|member| member.role == MemberRole::Voter);
+    let best =
+        voters.max_by_key(|voter| voter.leader_priority).filter(|it| it.leader_priority > leader.leader_priority)?;
+    Some(format!(
+        "node {} has a higher cluster.leader_priority, so it takes the lead once it has been well for 30 s, or longer \
+         if it has lost the lead before or the members run different releases",
+        best.node_id
+    ))
 }
 
 /// A time such as `7h 59m 48s`.

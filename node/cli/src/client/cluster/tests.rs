@@ -126,7 +126,7 @@ async fn sent(line: &str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let access = GroupAccess::Server(Connection::to_server(url.parse().unwrap(), None));
-    let serve = async {
+    let serve = async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let mut request = Vec::new();
         // A request with a body ends with a brace. Others end with an empty line.

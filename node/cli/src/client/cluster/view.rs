@@ -22,6 +22,7 @@ pub(super) struct Cluster {
     pub(super) time_ahead_ms: u64,
     pub(super) commit_error: Option<String>,
     pub(super) ordered_window: Option<u64>,
+    pub(super) needed_round_trip_ms: Option<u64>,
     pub(super) namespaces: Vec<Namespace>,
 }
 
@@ -41,6 +42,9 @@ pub(super) struct Member {
     pub(super) stuck: bool,
     #[serde(default)]
     pub(super) cannot_call_leader: bool,
+    pub(super) round_trip_ms: Option<f64>,
+    #[serde(default)]
+    pub(super) leader_priority: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
@@ -89,6 +93,7 @@ impl From<(ClusterStatus, Condition)> for Cluster {
             time_ahead_ms: condition.time_ahead_ms,
             commit_error: condition.commit_error.clone(),
             ordered_window: condition.ordered_window,
+            needed_round_trip_ms: condition.needed_round_trip_ms,
             namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
         }
     }
@@ -113,6 +118,8 @@ impl Member {
             recovering,
             stuck,
             cannot_call_leader,
+            round_trip_ms: condition.round_trip_ms(node_id),
+            leader_priority: condition.leader_priorities.get(&node_id).copied().unwrap_or(0),
         }
     }
 }
