@@ -28,6 +28,7 @@ use stint_config::{
     unicode_variables,
 };
 use stint_model::ports::clock::SystemClock;
+use stint_model::ports::coordination::Availability as _;
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::release;
 use stint_service::keys_file::KeysFile;
@@ -120,7 +121,7 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
 /// `stint config check`: reads the files that a start would read, and prints the warnings that it would log.
 fn check_configuration(loaded: &Loaded, role: Role) -> anyhow::Result<ExitCode> {
     let report = check_start(&loaded.config, role)?;
-    let of_files = report.warnings.iter().map(ToString::to_string);
+    let of_files = report.warnings.iter().map(ToString::to_string).chain(report.certificate_warnings);
     for warning in loaded.warnings(role).into_iter().chain(of_files) {
         print_error(&format!("warning: {warning}"));
     }
@@ -186,7 +187,17 @@ fn cluster(file: Option<&Path>, command: &ClusterCommand) -> anyhow::Result<Exit
     }
     tokio_runtime()?.block_on(async {
         let allocators = allocators_client(&loaded.config.cluster)?;
-        run_cluster(command, &GroupAccess::Allocators(allocators), &mut console()).await
+        let outcome = run_cluster(command, &GroupAccess::Allocators(allocators.clone()), &mut console()).await;
+        if outcome.is_err()
+            && !allocators.was_reached()
+            && let Some(mismatch) = allocators.find_tls_mismatch().await
+        {
+            anyhow::bail!(
+                "no allocator answered: {mismatch}; check STINT_CLUSTER__TLS__CERT, STINT_CLUSTER__TLS__KEY and \
+                 STINT_CLUSTER__TLS__CA"
+            );
+        }
+        outcome
     })
 }
 

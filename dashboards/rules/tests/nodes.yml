@@ -136,6 +136,20 @@ tests:
           - {labels: '{alertname="StintPortCertificateEnds",severity="page"}', value: 1}
       - {expr: *firing, eval_time: 305m, exp_samples: []}
 
+  # The files don't fit together for two minutes, and then from 10 to 40 min.
+  - name: StintCertificateRefused
+    interval: 1m
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x60'}
+      - series: 'stint_tls_certificate_refused{job="stint-shortener",instance="s1:9464",port="https"}'
+        values: '0 1 1 0x6 1x30 0x20'
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="StintCertificateRefused",severity="ticket"}', value: 1}]
+      - {expr: *firing, eval_time: 45m, exp_samples: []}
+
   # nginx restarts at 5 min, which takes seconds. From 10 min on, it is down.
   - name: StintProxyDown
     interval: 15s

@@ -129,7 +129,7 @@ type IDs struct {
 	isRefilling  bool
 	refusal      *RefusedError
 	refusedUntil time.Time
-	failure      error // of all servers, since the last refill
+	failure      error // of all servers, since IDs last arrived
 }
 
 // cluster is what all namespaces of a client share: the servers, and the slots for requests.
@@ -531,6 +531,9 @@ func (ids *IDs) noteFailure(failed *route, err error, isRefused bool) int {
 func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *RefusedError) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
+	if len(ranges) > 0 { // Otherwise, a call that is just giving up still needs the failure.
+		ids.failure = errNoAnswer
+	}
 	for _, served := range calls {
 		served.id, served.hasID, ranges = int64(ranges[0].Start), true, ranges[1:]
 		ids.calls.Remove(served.place)
@@ -553,7 +556,7 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 		ids.left += int((received.End - received.Start) / received.Step)
 	}
 	ids.hasRanges = ids.hasRanges || len(ranges) > 0
-	ids.refusal, ids.failure = refused, errNoAnswer
+	ids.refusal = refused
 	if refused != nil {
 		ids.refusedUntil = time.Now().Add(time.Second)
 	}

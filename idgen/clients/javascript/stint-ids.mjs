@@ -196,7 +196,7 @@ export class Ids {
   #isClosed = false;
   #refusal;
   #refusedUntil = 0;
-  #failures = new Map(); // the last one of each server, since the last refill
+  #failures = new Map(); // the last one of each server, since IDs last arrived
   #due; // when this namespace may ask each server again
   #slotUses = 0; // the attempts with the current slot; 0 without a slot
   #waiting = new Set();
@@ -457,7 +457,7 @@ export class Ids {
     this.#size = count;
     this.#isRefilling = false;
     this.#isWanted = false;
-    this.#failures.clear();
+    if (ranges.length > 0) this.#failures.clear();
     this.#wake();
   }
 

@@ -387,7 +387,7 @@ class _Reserved:
         self.refused_until = 0.0
         if not (ids._key.isascii() and ids._key.isprintable()):
             self.refusal, self.refused_until = (401, "unauthorized", _INVALID_KEY), math.inf
-        self.failures: dict[_Server, str] = {}  # the last one of each server, since the last refill
+        self.failures: dict[_Server, str] = {}  # the last one of each server, since IDs last arrived
         self.due = dict.fromkeys(self.cluster.servers, 0.0)  # when this namespace may ask each again
         self.slot_uses = 0  # the attempts with the current slot; 0 without a slot
 
@@ -597,7 +597,8 @@ class _Reserved:
                 self.left += sum((end - start) // step for start, end, step, _ in ranges)
             self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0
             self.size, self.refiller = count, None
-            self.failures.clear()
+            if ranges:  # Otherwise, a call that is just giving up still needs them.
+                self.failures.clear()
 
     def is_misdirected(self, answer: dict[str, Any]) -> bool:
         return answer.get("namespace") not in (None, self.ids._namespace)

@@ -42,6 +42,16 @@ class Kinds:
         answer_now.set()
         self.assertGreater(int(self.first_success("runs 1").split("-")[0]), TODAY)
 
+    def test_on_demand_each_call_that_gives_up_says_why(self):
+        server = Periodic()
+        server.answer = problem(503, "unavailable")
+        self.ask("demand")
+        self.open(server, patience=0.03)
+        self.unavailable_because("503 unavailable")
+        for _ in range(20):
+            self.assertEqual(self.ask("next 4"), "unavailable")
+            self.assertIn("503 unavailable", self.ask("why"))
+
     def test_no_periodic_number_is_requested_for_calls_that_have_given_up(self):
         server = Periodic()
         server.answer = lambda count: (*problem(503, "unavailable")(count), ("Retry-After", "1"))

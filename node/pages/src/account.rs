@@ -87,7 +87,7 @@ async fn change_password(
     let refused = match api.people.change_password(&session.identity, guesser.client, &form.old, &form.new).await {
         Ok(credential) => return Ok(continue_session(&api, &session, &credential, SAVED)),
         Err(PeopleError::WrongPassword) => {
-            guesser.note(&api).await?;
+            guesser.note_password(&api).await?;
             AccountPage { is_old_wrong: true, ..shown }
         }
         Err(error @ PeopleError::UnfitPassword) => {

@@ -39,6 +39,14 @@ impl Guesser {
         Ok(())
     }
 
+    /// Like [`Self::note`], for a person's password.
+    pub(super) async fn note_password(self, api: &IdApi) -> Result<(), Problem> {
+        if self.client.is_none() {
+            api.clients.note_unlimited_password();
+        }
+        self.note(api).await
+    }
+
     /// Counts a wrong guess for `http.limits.guess`.
     pub(super) async fn note(self, api: &IdApi) -> Result<(), Problem> {
         if let Some(Sender(client)) = self.sender {

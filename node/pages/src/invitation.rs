@@ -81,7 +81,7 @@ async fn accept(State(api): State<Arc<Api>>, guesser: Guesser, request: Request)
         Ok(signed_in) => Ok(begin_session(&api, signed_in, "/ui/links")),
         Err(PeopleError::NoInvitation) => Ok(gone(&api)),
         Err(error @ PeopleError::WrongPassword) => {
-            guesser.note(&api).await?;
+            guesser.note_password(&api).await?;
             form(&api, entered, Some(error)).await
         }
         Err(error @ (PeopleError::UnfitName | PeopleError::UnfitPassword)) => form(&api, entered, Some(error)).await,

@@ -163,7 +163,10 @@ async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Reque
                     page(StatusCode::TOO_MANY_REQUESTS, &Login { ended: Some(sentence(&error.to_string())), ..login });
                 return Ok(([(header::RETRY_AFTER, retry_after)], shown).into_response());
             }
-            Err(PeopleError::WrongPassword) => api.failed_sign_ins.wrong_password.increment(1),
+            Err(PeopleError::WrongPassword) => {
+                api.failed_sign_ins.wrong_password.increment(1);
+                guesser.note_password(api).await?;
+            }
             signed_in => return Ok(begin_session(api, signed_in?, &next)),
         }
     } else {
@@ -174,8 +177,8 @@ async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Reque
         }
         api.failed_sign_ins.wrong_key.increment(1);
         ended = why_ended(&site, key).await;
+        guesser.note(api).await?;
     }
-    guesser.note(api).await?;
     let login = Login::new(&site, next, None).await;
     let form = address.map_or(login.form, Form::Password);
     Ok(page(StatusCode::UNAUTHORIZED, &Login { form, is_wrong: true, ended, ..login }))

@@ -25,7 +25,7 @@ use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool
 use self::own_node::start_own_node;
 use super::api::configured_keys;
 use super::certificates::WatchedCertificate;
-use super::coordination::{certificates, dialer, secret};
+use super::coordination::{certificates, configured_address, dialer, secret};
 use super::frontend::{Frontend, Ports, bind_admin};
 use super::{CLOSED_WITHIN, Runtime, ServeNode};
 use crate::data_dir::DataDir;
@@ -144,8 +144,7 @@ fn member_options(config: &Config, bootstrap: bool, group: GroupOptions) -> Memb
 
 /// The member's certificate, which must name the address that the group has for the member, or else the configured one.
 fn own_certificate(config: &Config, tls: Tls, member: Arc<AllocatorMember>) -> WatchedCertificate {
-    let itself = config.cluster.peers.iter().find(|peer| peer.node_id == config.cluster.node_id);
-    let configured = itself.map(|peer| peer.address.to_string());
+    let configured = configured_address(&config.cluster);
     let own_address = move || member.group().and_then(|group| group.own_address()).or_else(|| configured.clone());
     WatchedCertificate::of_cluster(&config.cluster.tls, tls, own_address)
 }

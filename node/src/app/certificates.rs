@@ -1,31 +1,33 @@
 //! Loads the certificates for HTTPS, the Redis port and the cluster again when their files change.
 //!
-//! **Invariant: a certificate in use is replaced only by one that is complete, fits its key and is valid now.** At the
-//! start, there is no other, so an expired one is used and reported.
+//! **Invariant: a certificate in use is replaced only by one that is complete, fits its key, is valid now, and doesn't
+//! cut off all clients.** At the start, there is no other, so an expired one is used and reported.
+
+mod files;
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::{Context as _, anyhow, ensure};
-use stint_allocator::transport::{Certificate, CertificateSlot, Tls, tidy_pem};
+use anyhow::{Context as _, ensure};
+use stint_allocator::transport::{Certificate, CertificateSlot, Tls};
 use stint_config::{PortConfig, TlsConfig};
-use stint_model::domain::certificate::{ServedCertificate, TlsPort};
+use stint_model::domain::certificate::{AuthoritiesChange, ServedCertificate, TlsPort};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::Clock;
 use stint_tasks::lifecycle::Tasks;
 use stint_tasks::watched_files::WatchedFiles;
 use stint_telemetry::metrics::Registry;
-use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{self, ServerConfig};
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 
-/// A chain has a few kilobytes, and a bundle of all public authorities about 220.
-const MAX_FILE_BYTES: u64 = 1 << 20;
-/// Clients refuse a larger handshake.
-const MAX_CHAIN_BYTES: usize = 64 << 10;
+pub(super) use self::files::explain;
+use self::files::{MAX_FILE_BYTES, certificates_in, parse, read};
+
+/// How many names of a certificate an error lists.
+const LISTED_NAMES: usize = 5;
+const NOT_FOR_SERVERS: &str = "the certificate's extended key usage lacks serverAuth";
 
 /// A certificate in use, and its files.
 pub(super) struct WatchedCertificate {
@@ -34,7 +36,7 @@ pub(super) struct WatchedCertificate {
     paths: Vec<PathBuf>,
     presenter: Presenter,
     refusal: Option<String>,
-    authorities_differ: bool,
+    authorities: Option<AuthoritiesChange>,
 }
 
 enum Presenter {
@@ -66,7 +68,7 @@ impl WatchedCertificate {
     }
 
     const fn new(port: TlsPort, paths: Vec<PathBuf>, presenter: Presenter) -> Self {
-        Self { port, paths, presenter, refusal: None, authorities_differ: false }
+        Self { port, paths, presenter, refusal: None, authorities: None }
     }
 
     pub(super) fn status(&self, clock: &dyn Clock) -> ServedCertificate {
@@ -74,18 +76,40 @@ impl WatchedCertificate {
         ServedCertificate {
             port: self.port,
             valid_from: moment(current.validity().start),
-            expires_at: moment(current.validity().end),
+            valid_until: moment(current.validity().end),
+            issuer_ends_first: current.issuer_ends_first(),
+            excludes_servers: self.port != TlsPort::Cluster && !current.is_for_servers(),
+            expires_at: moment(current.expires_at()),
             lifetime: current.lifetime(),
             checked_at: UnixMs::from_clock(clock.unix_ms()),
             refusal: self.refusal.clone(),
-            authorities_differ: self.authorities_differ,
+            authorities: self.authorities,
         }
+    }
+
+    /// What is wrong with the certificate in use, although a process starts with it.
+    pub(super) fn warnings(&self, clock: &dyn Clock) -> Vec<String> {
+        let current = self.current();
+        let failure = match (check_dates(&current, clock), &self.presenter) {
+            (Err(error), _) => Some(format!("{error}, so new connections fail")),
+            (Ok(()), Presenter::Port(_)) => {
+                (!current.is_for_servers()).then(|| format!("{NOT_FOR_SERVERS}, so clients refuse it"))
+            }
+            (Ok(()), Presenter::Cluster { tls, own_address }) => {
+                let refusal = tls.check(&current, own_address().as_deref()).err();
+                refusal.map(|error| {
+                    format!("peers with the authorities in cluster.tls.ca refuse the certificate: {error}")
+                })
+            }
+        };
+        let all = failure.into_iter().chain(expired_spare(&current));
+        all.map(|warning| format!("{}.cert: {warning}", self.port.section())).collect()
     }
 
     /// Publishes the certificate's state, and follows its files until `tasks` stop.
     pub(super) fn watch(mut self, tasks: &Tasks, registry: &Registry, clock: Arc<dyn Clock>) {
-        if let Err(error) = check_dates(&self.current(), &*clock) {
-            tracing::warn!("{}.cert: {error}, so new connections fail", self.port.section());
+        for warning in self.warnings(&*clock) {
+            tracing::warn!("{warning}");
         }
         registry.set_certificate(self.status(&*clock));
         let registry = registry.clone();
@@ -120,11 +144,17 @@ impl WatchedCertificate {
         }
         self.refusal = refusal;
         if let Presenter::Cluster { tls, .. } = &self.presenter {
-            let differ = !certificates_in(&contents[2]).is_ok_and(|found| as_set(&found) == as_set(tls.authorities()));
-            if differ && !self.authorities_differ {
-                tracing::warn!("the file in cluster.tls.ca has changed; it takes effect at the next start");
+            let change = authorities_change(tls, &contents[2]);
+            match change.filter(|_| change != self.authorities) {
+                Some(AuthoritiesChange::Harmless) => {
+                    tracing::warn!("the file in cluster.tls.ca has changed; it takes effect at the next start");
+                }
+                Some(AuthoritiesChange::LocksOut) => tracing::warn!(
+                    "the file in cluster.tls.ca has changed, and lacks the authority in use; add that before the next start"
+                ),
+                None => {}
             }
-            self.authorities_differ = differ;
+            self.authorities = change;
         }
     }
 
@@ -135,67 +165,64 @@ impl WatchedCertificate {
         }
         check_dates(&new, clock)?;
         ensure!(!new.lacks_intermediate_of(&self.current()), "the file lacks the intermediate certificate");
-        let expires = moment(new.validity().end);
+        let (expires, spare) = (moment(new.expires_at()), expired_spare(&new));
         match &self.presenter {
-            Presenter::Port(slot) => slot.set(new),
+            Presenter::Port(slot) => {
+                check_clients_stay(&slot.get(), &new, clock)?;
+                slot.set(new);
+            }
             Presenter::Cluster { tls, own_address } => tls
                 .replace(new, own_address().as_deref())
                 .context("peers with the authorities in use would refuse the certificate")?,
         }
         tracing::info!(port = self.port.label(), %expires, "loaded a new certificate");
+        if let Some(warning) = spare {
+            tracing::warn!("{}.cert: {warning}", self.port.section());
+        }
         Ok(())
     }
 }
 
-/// Parses the contents of the chain's file and of the key's.
-fn parse(port: TlsPort, paths: &[PathBuf], contents: &[io::Result<Vec<u8>>]) -> anyhow::Result<Certificate> {
-    let section = port.section();
-    let cert = paths[0].display();
-    let chain = certificates_in(&contents[0])
-        .with_context(|| format!("can't read a certificate from {cert} ({section}.cert)"))?;
-    // The error omits the path, because somebody may have put the private key itself into the setting.
-    let key = key_in(&contents[1]).with_context(|| format!("can't read a private key from the file {section}.key"))?;
+/// Refuses a certificate that none of the clients of the `served` one would accept.
+fn check_clients_stay(served: &Certificate, new: &Certificate, clock: &dyn Clock) -> anyhow::Result<()> {
+    const AT_A_RESTART: &str = "a restart would take this file, and cut off the present clients";
+    ensure!(new.is_for_servers() || !served.is_for_servers(), "{NOT_FOR_SERVERS}; {AT_A_RESTART}");
+    // A certificate that has expired has no clients left to lose.
     ensure!(
-        chain.iter().map(|it| it.len()).sum::<usize>() <= MAX_CHAIN_BYTES,
-        "the chain in {cert} is larger than 64 KiB"
+        new.keeps_a_name_of(served) || check_dates(served, clock).is_err(),
+        "the certificate is for {}, but the one in use is for {}; {AT_A_RESTART}",
+        names(new),
+        names(served)
     );
-    Certificate::new(chain, key).map_err(|error| match error.downcast_ref() {
-        Some(rustls::Error::InconsistentKeys(_)) => {
-            anyhow!("{cert} ({section}.cert) has no certificate for the key in {section}.key; it must come first")
+    Ok(())
+}
+
+fn names(certificate: &Certificate) -> String {
+    match certificate.names() {
+        [] => "no name (it lacks a subjectAltName)".to_owned(),
+        all if all.len() > LISTED_NAMES => {
+            format!("{} and {} more", all[..LISTED_NAMES].join(", "), all.len() - LISTED_NAMES)
         }
-        _ => anyhow!(
-            "{cert} ({section}.cert) and {section}.key can't be used ({error}); the key must be RSA with 2,048 to 4,096 \
-             bits, P-256, P-384 or Ed25519"
-        ),
-    })
+        all => all.join(", "),
+    }
 }
 
-fn certificates_in(content: &io::Result<Vec<u8>>) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    const DAMAGED: &str = "the file is cut off or damaged";
-    let text = pem(content)?;
-    let last_line = text.trim_end().lines().next_back().unwrap_or_default();
-    ensure!(last_line.is_empty() || !"-----BEGIN ".starts_with(last_line), DAMAGED);
-    let found = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>().ok().context(DAMAGED)?;
-    ensure!(!found.is_empty(), "the file has none in the PEM format");
-    Ok(found)
+fn expired_spare(certificate: &Certificate) -> Option<String> {
+    let end = moment(certificate.expired_spare()?);
+    Some(format!(
+        "a signer at the end of the chain expired at {end}; clients that trust an earlier signer don't need it"
+    ))
 }
 
-fn key_in(content: &io::Result<Vec<u8>>) -> anyhow::Result<PrivateKeyDer<'static>> {
-    PrivateKeyDer::from_pem_slice(pem(content)?.as_bytes())
-        .ok()
-        .context("it must be complete, in the PEM format, and without a passphrase")
-}
-
-fn pem(content: &io::Result<Vec<u8>>) -> anyhow::Result<String> {
-    let bytes = content.as_ref().map_err(|error| anyhow!("{error}"))?;
-    ensure!(bytes.len() as u64 <= MAX_FILE_BYTES, "the file is larger than 1 MiB");
-    Ok(tidy_pem(bytes))
-}
-
-fn read(path: &str) -> io::Result<Vec<u8>> {
-    let mut content = Vec::new();
-    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut content)?;
-    Ok(content)
+/// How the content of the file in `cluster.tls.ca` differs from the authorities in use, if it does.
+fn authorities_change(tls: &Tls, content: &io::Result<Vec<u8>>) -> Option<AuthoritiesChange> {
+    let Ok(found) = certificates_in(content) else { return Some(AuthoritiesChange::LocksOut) };
+    if as_set(&found) == as_set(tls.authorities()) {
+        return None;
+    }
+    // The peers' certificates are unknown, but usually have the same authority as this one.
+    let loses_trust = tls.check(&tls.certificate(), None).is_ok() && !tls.would_trust(found);
+    Some(if loses_trust { AuthoritiesChange::LocksOut } else { AuthoritiesChange::Harmless })
 }
 
 fn as_set<'a>(certificates: &'a [CertificateDer<'static>]) -> BTreeSet<&'a [u8]> {
@@ -206,7 +233,9 @@ fn check_dates(certificate: &Certificate, clock: &dyn Clock) -> anyhow::Result<(
     let now = UnixMs::from_clock(clock.unix_ms());
     let start = moment(certificate.validity().start);
     let end = moment(certificate.validity().end);
-    ensure!(now < end, "the certificate expired at {end}");
+    let what =
+        if certificate.issuer_ends_first() { "the issuer's certificate in this file" } else { "the certificate" };
+    ensure!(now < end, "{what} expired at {end}");
     ensure!(now >= start, "the certificate isn't valid until {start}");
     Ok(())
 }

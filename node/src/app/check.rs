@@ -9,7 +9,7 @@ use stint_storage::postgres::servers::Servers;
 use super::api::configured_keys;
 use super::brand::{brand, languages};
 use super::certificates::WatchedCertificate;
-use super::coordination::certificates;
+use super::coordination::{certificates, configured_address};
 use super::link_settings::LinkSettings;
 use super::serve::{database_servers, redis_server};
 
@@ -25,6 +25,14 @@ pub struct StartReport {
     /// About the files that only links need.
     pub warnings: Vec<Warning>,
     pub certificates: Vec<ServedCertificate>,
+    pub certificate_warnings: Vec<String>,
+}
+
+impl StartReport {
+    fn add(&mut self, certificate: &WatchedCertificate) {
+        self.certificates.push(certificate.status(&SystemClock));
+        self.certificate_warnings.extend(certificate.warnings(&SystemClock));
+    }
 }
 
 /// Reads addresses and files in the same way as a start in this role. Connects to nothing and writes nothing.
@@ -45,7 +53,7 @@ pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
         configured_keys(config)?;
         for (port, settings) in [(TlsPort::Https, &config.https), (TlsPort::Resp, &config.resp)] {
             if let Some((certificate, _)) = WatchedCertificate::of_port(port, settings)? {
-                report.certificates.push(certificate.status(&SystemClock));
+                report.add(&certificate);
             }
         }
     }
@@ -53,9 +61,8 @@ pub fn check_start(config: &Config, role: Role) -> anyhow::Result<StartReport> {
         return Ok(report);
     }
     if let Some(tls) = certificates(&config.cluster)? {
-        report
-            .certificates
-            .push(WatchedCertificate::of_cluster(&config.cluster.tls, tls, || None).status(&SystemClock));
+        let own_address = configured_address(&config.cluster).filter(|_| role == Role::Allocator);
+        report.add(&WatchedCertificate::of_cluster(&config.cluster.tls, tls, move || own_address.clone()));
     }
     if has_links {
         redis_server(config)?;

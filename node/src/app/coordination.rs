@@ -6,8 +6,11 @@ use std::time::Duration;
 
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
-use stint_allocator::transport::{Connections, Dial, TcpDialer, Tls, TlsFiles};
+use stint_allocator::transport::{Connections, Dial, TcpDialer, Tls, TlsError, TlsFiles};
 use stint_config::ClusterConfig;
+use stint_model::domain::certificate::TlsPort;
+
+use super::certificates::explain;
 
 /// How long a command may take in total, over all allocators that it tries.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -44,7 +47,15 @@ pub(super) fn certificates(cluster: &ClusterConfig) -> anyhow::Result<Option<Tls
         return Ok(None);
     };
     let [certificate, key, authorities] = [cert, key, ca].map(PathBuf::from);
-    Ok(Some(Tls::load(&TlsFiles { certificate, key, authorities })?))
+    Tls::load(&TlsFiles { certificate, key, authorities }).map(Some).map_err(|error| match error {
+        TlsError::Unusable { path, source } => explain(TlsPort::Cluster, &path, &*source),
+        other @ TlsError::File { .. } => other.into(),
+    })
+}
+
+/// The address at which the other members call this one, if `cluster.peers` names it.
+pub(super) fn configured_address(cluster: &ClusterConfig) -> Option<String> {
+    cluster.peers.iter().find(|peer| peer.node_id == cluster.node_id).map(|peer| peer.address.to_string())
 }
 
 /// Connects over TCP, with TLS if there are certificates.

@@ -81,7 +81,9 @@ async fn it_has_the_routes_of_the_plain_port_with_secure_cookies_and_its_own_add
     assert!(page.contains("Certificates") && page.contains("All is well"), "{page}");
 
     let plain = Client::new(format!("http://{}", site.https), None).post("/api/v1/ids", &json!({})).await;
-    assert!(plain.status == 400 && plain.text().contains("use https://"), "{plain:?}");
+    assert!(plain.status == 400 && plain.json()["detail"].as_str().unwrap().contains("use https://"), "{plain:?}");
+    let documented = client.get(plain.json()["type"].as_str().unwrap()).await;
+    assert!(documented.text().contains(plain.json()["title"].as_str().unwrap()), "{documented:?}");
 
     let server = format!("https://{}", site.https);
     let ids = ["ids", "orders", "--server", &server, "--key", &site.node.key];
@@ -135,6 +137,27 @@ async fn wrong_settings_and_files_are_named_before_the_start() {
         ("127.0.0.1:0", "/dev/zero", mount.key, "larger than 1 MiB"),
     ] {
         let settings = [("STINT_HTTPS__LISTEN", listen), ("STINT_HTTPS__CERT", cert), ("STINT_HTTPS__KEY", key)];
+        let output = run(&["config", "check"], &settings).await;
+        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(expected), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_good_key_is_not_blamed_for_its_certificate() {
+    let dir = tempfile::tempdir().unwrap();
+    let make = "openssl req -newkey rsa:2048 -nodes -subj /CN=a -keyout a.key -out a.csr
+        openssl x509 -req -in a.csr -key a.key -out plain.pem
+        openssl req -x509 -key a.key -subj /CN=a -addext certificatePolicies=critical,1.2.3 -out policy.pem
+        openssl ecparam -name prime256v1 -genkey | openssl ec -no_public -out bare.key
+        openssl req -x509 -key bare.key -subj /CN=a -out bare.pem
+        openssl x509 -in plain.pem -text | grep -c 'Version: 1' || true";
+    // Newer versions of OpenSSL no longer write version 1.
+    let has_version_1 = shell(make, dir.path(), &[]).await.stdout == b"1\n";
+    let cases = [("policy.pem", "a.key", "critical extension"), ("bare.pem", "bare.key", "`openssl ec -in")];
+    for (cert, key, expected) in cases.into_iter().chain(has_version_1.then_some(("plain.pem", "a.key", "version 1"))) {
+        let [cert, key] = [cert, key].map(|name| dir.path().join(name).display().to_string());
+        let settings =
+            [("STINT_HTTPS__LISTEN", "127.0.0.1:0"), ("STINT_HTTPS__CERT", &cert), ("STINT_HTTPS__KEY", &key)];
         let output = run(&["config", "check"], &settings).await;
         assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(expected), "{output:?}");
     }

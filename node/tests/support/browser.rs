@@ -17,12 +17,14 @@ pub(crate) struct Browser {
     client: Client,
     /// The session, as browsers send it. Empty before the first sign-in.
     pub(crate) cookie: String,
+    /// Its address, as a proxy reports it with each form.
+    pub(crate) forwarded_for: Option<&'static str>,
 }
 
 impl Browser {
     /// A browser in which nobody has signed in.
     pub(crate) fn new(client: &Client) -> Self {
-        Self { client: client.with_key(None), cookie: String::new() }
+        Self { client: client.with_key(None), cookie: String::new(), forwarded_for: None }
     }
 
     /// A browser in which somebody has signed in with this key.
@@ -42,7 +44,7 @@ impl Browser {
 
     /// Another browser for the same server, in which nobody has signed in.
     pub(crate) fn another(&self) -> Self {
-        Self::new(&self.client)
+        Self { forwarded_for: self.forwarded_for, ..Self::new(&self.client) }
     }
 
     /// A browser with the same session that talks to another node, as behind a load balancer.
@@ -81,7 +83,8 @@ impl Browser {
     pub(crate) async fn send(&self, path: &str, headers: &[(&str, &str)], fields: &[(&str, &str)]) -> Response {
         let form = Serializer::new(String::new()).extend_pairs(fields).finish();
         let common = [PAGES, ("content-type", "application/x-www-form-urlencoded"), ("cookie", self.cookie.as_str())];
-        let headers = [&common[..], headers].concat();
+        let forwarded = self.forwarded_for.map(|address| ("x-forwarded-for", address));
+        let headers = [&common[..], forwarded.as_slice(), headers].concat();
         self.client.send(self.client.request(Method::POST, path, &headers, Body::from(form))).await
     }
 }

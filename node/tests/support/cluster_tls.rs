@@ -4,14 +4,14 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
+use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd};
 
 use super::https::Files;
 use super::{Cluster, Program};
 
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    pem: String,
+    pub(crate) pem: String,
 }
 
 /// A node's environment variables, with the paths of its files.
@@ -29,31 +29,36 @@ impl Authority {
 
     /// An authority that this one has signed. Its own certificate is the `ca` of the files that it issues.
     pub(crate) fn intermediate(&self) -> Self {
+        self.subordinate("intermediate", -86_400..9_999_999)
+    }
+
+    /// The same with this name, valid during these seconds from now.
+    pub(crate) fn subordinate(&self, name: &str, valid: Range<i64>) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(rcgen::DnType::CommonName, "intermediate");
+        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        set_dates(&mut params, valid);
         let key = KeyPair::generate().unwrap();
         let pem = params.signed_by(&key, &self.issuer).unwrap().pem();
         Self { issuer: Issuer::new(params, key), pem }
     }
 
-    /// A certificate for this name that is valid during these seconds, counted from now.
-    pub(crate) fn issue(&self, name: &str, valid: Range<i64>) -> Files {
-        let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
-        let time = |seconds| date_time_ymd(1970, 1, 1) + Duration::from_secs(now.saturating_add_signed(seconds));
-        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+    /// A certificate for these names, with commas between them, that is valid during these seconds from now.
+    pub(crate) fn issue(&self, names: &str, valid: Range<i64>) -> Files {
+        self.issue_for(Vec::new(), names, valid)
+    }
+
+    /// The same with this extended key usage.
+    pub(crate) fn issue_for(&self, usages: Vec<ExtendedKeyUsagePurpose>, names: &str, valid: Range<i64>) -> Files {
+        let mut params = CertificateParams::new(names.split(',').map(str::to_owned).collect::<Vec<_>>()).unwrap();
         // OpenSSL takes a certificate with its issuer's name for a self-signed one.
-        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        params.distinguished_name.push(rcgen::DnType::CommonName, names);
         params.use_authority_key_identifier_extension = true;
-        params.not_before = time(valid.start);
-        params.not_after = time(valid.end);
+        params.extended_key_usages = usages;
+        let expires_at = set_dates(&mut params, valid);
         let key = KeyPair::generate().unwrap();
-        Files {
-            cert: params.signed_by(&key, &self.issuer).unwrap().pem(),
-            key: key.serialize_pem(),
-            ca: self.pem.clone(),
-            expires_at: now.saturating_add_signed(valid.end),
-        }
+        let cert = params.signed_by(&key, &self.issuer).unwrap().pem();
+        Files { cert, key: key.serialize_pem(), ca: self.pem.clone(), expires_at }
     }
 
     /// Creates a certificate for this name, and writes it with its key and the trusted authority to files.
@@ -80,6 +85,15 @@ impl Authority {
         };
         files.map(write).to_vec()
     }
+}
+
+/// Makes a certificate valid during these seconds from now. Returns its end, in Unix seconds.
+fn set_dates(params: &mut CertificateParams, valid: Range<i64>) -> u64 {
+    let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let time = |seconds| date_time_ymd(1970, 1, 1) + Duration::from_secs(now.saturating_add_signed(seconds));
+    params.not_before = time(valid.start);
+    params.not_after = time(valid.end);
+    now.saturating_add_signed(valid.end)
 }
 
 /// A cluster that uses TLS, and its authority.

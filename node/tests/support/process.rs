@@ -19,7 +19,7 @@ pub(crate) struct Program {
     pub(crate) banner: String,
     pub(crate) key: String,
     /// `None` if the test reads the log itself.
-    _log: Option<CapturedLog>,
+    log: Option<CapturedLog>,
 }
 
 /// A program's log. It ends up in the test's own output, which is shown only if the test fails.
@@ -106,7 +106,7 @@ impl Program {
         let log = CapturedLog::of(command);
         let (child, banner) = banner_of(command, "curl").await;
         let key = std::fs::read_to_string(data.join("admin.key")).expect("the key is kept").trim().to_owned();
-        Self { base: value(&banner, "Shorten"), admin: admin_of(&banner), key, child, banner, _log: Some(log) }
+        Self { base: value(&banner, "Shorten"), admin: admin_of(&banner), key, child, banner, log: Some(log) }
     }
 
     /// Starts `stint allocator` on `data` and waits until it reports that it is running.
@@ -123,7 +123,7 @@ impl Program {
             key: String::new(),
             child,
             banner,
-            _log: Some(log),
+            log: Some(log),
         }
     }
 
@@ -135,7 +135,12 @@ impl Program {
         let name = if arguments[0] == "serve" { "API" } else { "Allocator" };
         let base = value(&banner, name).trim_end_matches("/api/v1/ids").to_owned();
         let key = environment.iter().find(|(name, _)| *name == "STINT_ADMIN_KEY").map_or("", |(_, key)| *key);
-        Self { base, admin: admin_of(&banner), key: key.to_owned(), child, banner, _log: None }
+        Self { base, admin: admin_of(&banner), key: key.to_owned(), child, banner, log: None }
+    }
+
+    /// What the program has logged so far.
+    pub(crate) fn log(&self) -> String {
+        std::fs::read_to_string(self.log.as_ref().expect("the log is captured").0.path()).expect("the log is text")
     }
 
     /// A client of the admin port.

@@ -39,6 +39,18 @@ impl RemoteAllocator {
         }
     }
 
+    /// Says what doesn't fit, if the TLS settings of this process keep it from an allocator.
+    pub async fn find_tls_mismatch(&self) -> Option<String> {
+        let channels = self.roster.lock().by_preference();
+        let mut found: FuturesUnordered<_> = channels.iter().map(Channel::tls_mismatch).collect();
+        while let Some(mismatch) = found.next().await {
+            if let Some(mismatch) = mismatch {
+                return Some(mismatch.to_string());
+            }
+        }
+        None
+    }
+
     /// If a call has failed because of TLS on either side, says what doesn't fit.
     pub(super) async fn tls_mismatch(&self, error: &CallError) -> Option<Mismatch> {
         let channel = self.roster.lock().channel(error.ended_by()?);

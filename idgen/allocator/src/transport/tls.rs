@@ -108,7 +108,7 @@ impl Tls {
         let provider = Arc::new(provider());
         let client_verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
         let server_verifier = WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build()?;
-        let expires_at = certificate.validity().end;
+        let expires_at = certificate.expires_at();
         let slot = Arc::new(CertificateSlot::new(certificate));
         let mut server = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&version::TLS13])?
@@ -153,6 +153,22 @@ impl Tls {
     /// If peers with the same authorities would refuse the certificate. Connections live long, so without this check,
     /// a wrong one would only show at the next failover.
     pub fn replace(&self, certificate: Certificate, own_address: Option<&str>) -> io::Result<()> {
+        self.check(&certificate, own_address)?;
+        self.slot.set(certificate);
+        Ok(())
+    }
+
+    /// Whether the certificate in use verifies against these other authorities.
+    pub fn would_trust(&self, authorities: Vec<CertificateDer<'static>>) -> bool {
+        let certificate = self.certificate();
+        Self::new(certificate.clone(), authorities).is_ok_and(|other| other.check(&certificate, None).is_ok())
+    }
+
+    /// Checks a certificate as peers with the same authorities do. A member passes the address at which they call it.
+    ///
+    /// # Errors
+    /// Why they would refuse the certificate.
+    pub fn check(&self, certificate: &Certificate, own_address: Option<&str>) -> io::Result<()> {
         let (own, intermediates) = certificate.chain().split_first().expect("a chain is never empty");
         let now = UnixTime::now();
         self.client_verifier.verify_client_cert(own, intermediates, now).map_err(io::Error::other)?;
@@ -160,7 +176,6 @@ impl Tls {
             let name = server_name(address)?;
             self.server_verifier.verify_server_cert(own, intermediates, &name, &[], now).map_err(io::Error::other)?;
         }
-        self.slot.set(certificate);
         Ok(())
     }
 

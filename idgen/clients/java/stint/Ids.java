@@ -367,7 +367,7 @@ public final class Ids implements AutoCloseable {
   private boolean isClosed;
   private Problem refusal;
   private double refusedUntil;
-  private final Map<URI, String> failures = new ConcurrentHashMap<>(); // the last one of each, since the last refill
+  private final Map<URI, String> failures = new ConcurrentHashMap<>(); // the last one of each, since IDs last arrived
   private final Map<Server, Double> due = new HashMap<>(); // when this namespace may ask each again
   private int slotUses; // the attempts with the current slot; 0 without a slot; only for the requesting thread
 
@@ -731,7 +731,7 @@ public final class Ids implements AutoCloseable {
       refusedUntil = refused != null ? now() + 1 : 0;
       size = count;
       isRefilling = false;
-      failures.clear();
+      if (!received.isEmpty()) failures.clear();
       changed.signalAll();
     } finally {
       lock.unlock();

@@ -188,6 +188,7 @@ impl Shared {
     /// Gives each call the ID that was requested for it. If the call has given up, nobody gets that ID.
     pub(crate) fn serve(&self, calls: &[Ticket], singles: &[Range]) {
         let mut state = self.lock();
+        state.failures.clear();
         for (ticket, single) in calls.iter().zip(singles) {
             if state.calls.remove(ticket) {
                 state.served.insert(*ticket, single.first());
@@ -203,9 +204,13 @@ impl Shared {
     pub(crate) fn deliver(&self, count: u64, answer: Result<Vec<Range>, Problem>) {
         let mut state = self.lock();
         state.refusal = answer.as_ref().err().map(|problem| (problem.clone(), Instant::now()));
-        state.stock.add(count, answer.unwrap_or_default());
+        let ranges = answer.unwrap_or_default();
+        // Otherwise, a call that is just giving up still needs the failures.
+        if !ranges.is_empty() {
+            state.failures.clear();
+        }
+        state.stock.add(count, ranges);
         state.order = None;
-        state.failures.clear();
         self.wake_all(state);
     }
 

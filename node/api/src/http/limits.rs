@@ -4,7 +4,7 @@
 //! one more request is allowed.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
@@ -17,6 +17,8 @@ use stint_telemetry::metrics::LimitMetrics;
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+/// After this many wrong passwords without a limit, the log says how to set one.
+const MANY_PASSWORDS: u64 = 30;
 
 /// The rate limits, and what is needed to tell clients apart.
 #[derive(Debug)]
@@ -26,6 +28,8 @@ pub struct LimitedClients {
     metrics: LimitMetrics,
     /// Whether a warning about an untrusted proxy was already logged.
     has_warned: AtomicBool,
+    /// How many wrong passwords no limit has counted.
+    unlimited_passwords: AtomicU64,
 }
 
 /// The client that sent a request, identified by its address. Handlers get it only if a limit needs it.
@@ -35,7 +39,13 @@ pub struct Sender(pub Client);
 impl LimitedClients {
     /// Applies these limits. Clients behind `trusted_proxies` are identified by the addresses that the proxies report.
     pub const fn new(limits: RateLimits, trusted_proxies: Vec<IpNet>, metrics: LimitMetrics) -> Self {
-        Self { limits, trusted_proxies, metrics, has_warned: AtomicBool::new(false) }
+        Self {
+            limits,
+            trusted_proxies,
+            metrics,
+            has_warned: AtomicBool::new(false),
+            unlimited_passwords: AtomicU64::new(0),
+        }
     }
 
     /// Counts a rate-limited request in the metric of the limit that it has exceeded.
@@ -55,17 +65,27 @@ impl LimitedClients {
         Some(Client::at(self.address(peer.ip(), request.headers())))
     }
 
-    /// The client, unless the request seems to come through a proxy behind which Stint can't tell clients apart. A limit
-    /// that is on by default must not let one of those clients lock the others out.
+    /// The client, unless its address may be that of a proxy or a load balancer, which many clients share. A limit that is
+    /// on by default must not let one of those clients lock the others out.
     pub fn single_client(&self, peer: IpAddr, headers: &HeaderMap) -> Option<Client> {
-        const OF_PROXIES: [&str; 5] = ["x-forwarded-for", "x-forwarded-host", "x-real-ip", "forwarded", "via"];
-        let is_shared = if self.is_proxy(peer) {
-            !headers.contains_key(FORWARDED_FOR)
-        } else {
-            // Anybody on the internet could send these headers.
-            is_private(&peer.to_string()) && OF_PROXIES.iter().any(|name| headers.contains_key(*name))
-        };
-        (!is_shared).then(|| Client::at(self.address(peer, headers)))
+        let address = self.address(peer, headers);
+        // A load balancer for TCP adds no header, so any private address can be one.
+        let is_shared =
+            is_private(&address.to_string()) || (self.is_proxy(peer) && !headers.contains_key(FORWARDED_FOR));
+        (!is_shared).then(|| Client::at(address))
+    }
+
+    /// Counts a wrong password of a sender for whom [`Self::single_client`] has no client. After many of them, it warns
+    /// once that nothing limits them.
+    pub fn note_unlimited_password(&self) {
+        if !self.limits.is_set(Policy::Guess)
+            && self.unlimited_passwords.fetch_add(1, Ordering::Relaxed) + 1 == MANY_PASSWORDS
+        {
+            tracing::warn!(
+                "{MANY_PASSWORDS} wrong passwords came from private or shared addresses, which have no limit by default; \
+                 if your clients have addresses of their own, as in an intranet, set http.limits.guess"
+            );
+        }
     }
 
     /// Whether this peer of a connection is a trusted proxy.

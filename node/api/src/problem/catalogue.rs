@@ -44,6 +44,8 @@ problems! {
     InvalidQuery: "invalid-query", BAD_REQUEST, "A query parameter is invalid";
     /// `Idempotency-Key` must have 1 to 255 printable ASCII characters and appear only once.
     InvalidIdempotencyKey: "invalid-idempotency-key", BAD_REQUEST, "The idempotency key is invalid";
+    /// The HTTPS port got plain HTTP. Use `https://` in the address.
+    HttpsRequired: "https-required", BAD_REQUEST, "This port needs HTTPS";
     /// The operation needs a valid API key, as `Authorization: Bearer KEY` or `X-Api-Key: KEY`. The key is missing,
     /// unknown, expired or revoked.
     Unauthorized: "unauthorized", UNAUTHORIZED, "A valid API key is needed";

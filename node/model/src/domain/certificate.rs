@@ -21,22 +21,43 @@ pub enum TlsPort {
 pub struct ServedCertificate {
     pub port: TlsPort,
     pub valid_from: UnixMs,
+    /// The end of the certificates that every client needs.
+    pub valid_until: UnixMs,
+    /// Whether that is the end of the issuer.
+    pub issuer_ends_first: bool,
+    /// Whether this is a port for clients, and the extended key usage lacks `serverAuth`.
+    pub excludes_servers: bool,
+    /// `valid_until`, or the earlier end of a further signer in the chain, which only some clients need.
     pub expires_at: UnixMs,
     pub lifetime: Duration,
     pub checked_at: UnixMs,
     /// Why the current files weren't loaded.
     pub refusal: Option<String>,
-    /// Whether `cluster.tls.ca` has other authorities than at the start.
-    pub authorities_differ: bool,
+    /// Set if `cluster.tls.ca` has other authorities than at the start.
+    pub authorities: Option<AuthoritiesChange>,
+}
+
+/// What a restart would do with the changed file in `cluster.tls.ca`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AuthoritiesChange {
+    Harmless,
+    /// The file can't be read, or lacks the authority of the certificate in use. Peers would be refused.
+    LocksOut,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CertificateProblem {
-    Expired(UnixMs),
+    Expired {
+        at: UnixMs,
+        is_issuer: bool,
+    },
     NotValidUntil(UnixMs),
+    NotForServers,
     Refused(String),
     ExpiresIn(Duration),
-    AuthoritiesDiffer,
+    /// A further signer in the chain has expired while it was in use.
+    SpareExpired(UnixMs),
+    AuthoritiesDiffer(AuthoritiesChange),
 }
 
 impl TlsPort {
@@ -65,7 +86,7 @@ impl ServedCertificate {
 
     /// Whether clients accept its dates.
     pub fn is_valid(&self) -> bool {
-        (self.valid_from..self.expires_at).contains(&self.checked_at)
+        (self.valid_from..self.valid_until).contains(&self.checked_at)
     }
 
     /// All problems, the worst first.
@@ -73,17 +94,18 @@ impl ServedCertificate {
         let mut problems = Vec::new();
         // Tools renew a certificate when a third of its lifetime is left, which may be only hours.
         let is_overdue = self.time_left() < RENEWED_BEFORE.min(self.lifetime / 4);
-        if self.checked_at >= self.expires_at {
-            problems.push(CertificateProblem::Expired(self.expires_at));
+        if self.checked_at >= self.valid_until {
+            problems.push(CertificateProblem::Expired { at: self.valid_until, is_issuer: self.issuer_ends_first });
         } else if self.checked_at < self.valid_from {
             problems.push(CertificateProblem::NotValidUntil(self.valid_from));
+        } else if self.checked_at >= self.expires_at {
+            problems.push(CertificateProblem::SpareExpired(self.expires_at));
         } else if is_overdue {
             problems.push(CertificateProblem::ExpiresIn(self.time_left()));
         }
+        problems.extend(self.excludes_servers.then_some(CertificateProblem::NotForServers));
         problems.extend(self.refusal.clone().map(CertificateProblem::Refused));
-        if self.authorities_differ {
-            problems.push(CertificateProblem::AuthoritiesDiffer);
-        }
+        problems.extend(self.authorities.map(CertificateProblem::AuthoritiesDiffer));
         problems
     }
 }

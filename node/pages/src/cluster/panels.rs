@@ -216,11 +216,15 @@ fn certificates(overview: &Overview) -> Vec<Row> {
             TlsPort::Cluster => "Cluster",
         };
         let (level, state) = match certificate.problems().first() {
-            Some(CertificateProblem::Expired(_)) => return Row::new(name, Level::Bad, "Expired", "–"),
+            Some(CertificateProblem::Expired { .. }) => return Row::new(name, Level::Bad, "Expired", "–"),
             Some(CertificateProblem::NotValidUntil(_)) => (Level::Bad, "Not valid yet"),
+            Some(CertificateProblem::NotForServers) => (Level::Warn, "Not for servers"),
             Some(CertificateProblem::ExpiresIn(_)) => (Level::Warn, "Ends soon"),
             Some(CertificateProblem::Refused(_)) => (Level::Warn, "New files refused"),
-            Some(CertificateProblem::AuthoritiesDiffer) => (Level::Warn, "Authorities changed"),
+            Some(CertificateProblem::SpareExpired(_)) => {
+                return Row::new(name, Level::Warn, "A signer has expired", "–");
+            }
+            Some(CertificateProblem::AuthoritiesDiffer(_)) => (Level::Warn, "Authorities changed"),
             None => (Level::Good, "Valid"),
         };
         Row::new(name, level, state, span(certificate.time_left()))

@@ -153,7 +153,7 @@ impl Finding {
                 | Self::Paused { .. }
                 | Self::TimeAhead(_)
                 | Self::RequestsFail(_)
-                | Self::Certificate(_, CertificateProblem::Expired(_) | CertificateProblem::NotValidUntil(_))
+                | Self::Certificate(_, CertificateProblem::Expired { .. } | CertificateProblem::NotValidUntil(_))
                 | Self::WorkDropped(Loss::Connections | Loss::Accepts | Loss::Clicks, _)
         )
     }

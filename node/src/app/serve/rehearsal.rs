@@ -50,7 +50,7 @@ struct Rehearsal<'a> {
 impl Rehearsal<'_> {
     async fn run(&mut self) -> anyhow::Result<()> {
         let config = self.config;
-        let StartReport { warnings, certificates } = check_start(config, Role::Serve)?;
+        let StartReport { warnings, certificates, .. } = check_start(config, Role::Serve)?;
         self.found.certificates = certificates;
         let allocators = allocators_client(&config.cluster)?;
         if !config.cluster.allocators.is_empty() {

@@ -82,11 +82,14 @@ fn register_all(registry: &Registry) {
     registry.set_certificate(ServedCertificate {
         port: TlsPort::Cluster,
         valid_from: UnixMs::MAX,
+        valid_until: UnixMs::MAX,
+        issuer_ends_first: false,
+        excludes_servers: false,
         expires_at: UnixMs::MAX,
         lifetime: Duration::ZERO,
         checked_at: UnixMs::MAX,
         refusal: None,
-        authorities_differ: false,
+        authorities: None,
     });
     let _ = registry.failed_handshakes(TlsPort::Https);
     let database = DatabaseMetrics::new(registry);

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::support::cluster_tls::{Authority, Settings, secured, serve};
 use crate::support::fleet::{Fleet, FleetOptions, create_eventually, ready, reports};
-use crate::support::{Cluster, Program, create_orders, draw, eventually, in_parallel};
+use crate::support::{Cluster, Program, SECRET, create_orders, draw, eventually, in_parallel, last_line, run};
 
 /// Checks that the shortener has no IDs, and returns its error.
 async fn has_no_ids(shortener: &Program) -> String {
@@ -53,6 +53,30 @@ async fn a_client_without_a_certificate_or_with_a_wrong_one_is_refused_and_a_log
         has_no_ids(&shortener).await;
         cluster.wait_for_log(&format!("serve-{number}"), &["no allocator answers"]).await;
         cluster.wait_for_log("1", &["WARN", "a TLS handshake failed", reason]).await;
+    }
+    let without_tls = [("STINT_CLUSTER_SECRET", SECRET)];
+    let said = last_line(&run(&["cluster", "status", "--allocators", &cluster.allocators()], &without_tls).await, 1);
+    assert!(said.contains("uses TLS, but") && said.contains("STINT_CLUSTER__TLS__CERT"), "{said}");
+}
+
+#[tokio::test]
+async fn the_check_of_the_configuration_warns_of_a_certificate_that_peers_would_refuse() {
+    let (cluster, authority) = (Cluster::of(3), Authority::new());
+    let peers = cluster.peers();
+    for (signer, name, last_year, expected) in [
+        (&authority, "127.0.0.1", 2100, None),
+        (&authority, "elsewhere.example", 2100, Some("not valid for name")),
+        (&authority, "127.0.0.1", 2001, Some("expired at")),
+        (&Authority::new(), "127.0.0.1", 2100, Some("refuse the certificate")),
+    ] {
+        let files = signer.certify(&authority, &cluster, "checked", name, last_year);
+        let mut settings = cluster.environment();
+        settings.extend([("STINT_CLUSTER__PEERS", peers.as_str()), ("STINT_CLUSTER__NODE_ID", "1")]);
+        settings.extend(files.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let output = run(&["config", "check", "--role", "allocator"], &settings).await;
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && said.contains(expected.unwrap_or_default()), "{output:?}");
+        assert_eq!(said.contains("warning: cluster.tls.cert"), expected.is_some(), "{said}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Renewed certificates load by themselves, bad files change nothing, and the doctor sees both.
 
+use rcgen::ExtendedKeyUsagePurpose::{Any, ClientAuth, ServerAuth};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -77,7 +78,7 @@ async fn staged_files_of_another_authority_or_name_change_nothing_even_after_a_f
     cluster.wait_for_log("1", &["the new certificate is refused", "not valid for name"]).await;
 
     mount.swap(&Authority::new().issue("127.0.0.1", -60..888_888));
-    doctor_says(&node.client(), "authorities-differ").await;
+    doctor_says(&node.client(), "lacks the authority in use").await;
     doctor_says(&node.client(), "certificate-refused").await;
     for member in 1..=3 {
         cluster.wait_for_log(&member.to_string(), &["cluster.tls.ca has changed"]).await;
@@ -87,6 +88,8 @@ async fn staged_files_of_another_authority_or_name_change_nothing_even_after_a_f
     let create =
         || async { node.client().post("/api/v1/namespaces", &json!({ "name": "orders" })).await.status.is_success() };
     eventually("a commit of the new leader", create).await;
+    mount.swap(&Files { ca: format!("{}{}", Authority::new().pem, first.ca), ..first });
+    doctor_says(&node.client(), "restart the processes one at a time").await;
 }
 
 #[tokio::test]
@@ -110,4 +113,68 @@ async fn a_chain_needs_its_intermediate_however_it_was_joined_and_unused_certifi
         new.wait_until_used(&site.node.admin(), "https").await;
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_renewal_that_would_cut_off_all_clients_is_refused_unless_there_are_none_to_lose() {
+    let authority = Authority::new();
+    let (names, later) = ("a.example.com,b.example.com", -60..999_999);
+    let cases = [
+        (
+            authority.issue("127.0.0.1", later.clone()),
+            "for 127.0.0.1, but the one in use is for a.example.com, b.example.com",
+        ),
+        (
+            authority.issue_for(vec![ClientAuth, Any], names, later.clone()),
+            "lacks serverAuth; a restart would take this file",
+        ),
+    ];
+    let (old, good) =
+        (&authority.issue(names, FOR_A_DAY), &authority.issue_for(vec![ServerAuth], "*.example.com", later));
+    in_parallel(cases.len(), cases, |(bad, reason)| async move {
+        let site = Site::start(old, &[]).await;
+        site.mount.swap(&bad);
+        doctor_says(&site.node.client(), reason).await;
+        for port in ["https", "resp"] {
+            let metric = format!("stint_tls_certificate_refused{{port=\"{port}\"}}");
+            eventually(&metric, || async { site.node.admin().sample(&metric).await == Some(1) }).await;
+            old.wait_until_used(&site.node.admin(), port).await;
+        }
+        site.mount.swap(good);
+        good.wait_until_used(&site.node.admin(), "https").await;
+    })
+    .await;
+    let restarted = Site::start(&authority.issue_for(vec![ClientAuth], names, FOR_A_DAY), &[]).await;
+    doctor_says(&restarted.node.client(), "certificate-not-for-servers").await;
+    let without_clients = [authority.issue("localhost,127.0.0.1", FOR_A_DAY), authority.issue("other.test", -60..-1)];
+    in_parallel(2, without_clients, |first| async move {
+        let site = Site::start(&first, &[]).await;
+        site.mount.swap(good);
+        good.wait_until_used(&site.node.admin(), "https").await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_spare_at_the_end_of_a_chain_counts_for_the_metric_until_it_expires_and_causes_no_outage() {
+    let chain = |spare, issuer, own| {
+        let spare = Authority::new().subordinate("cross-signed root", spare);
+        let files = spare.subordinate("issuer", issuer).issue("127.0.0.1", own);
+        Files { cert: format!("{}{}{}", files.cert, files.ca, spare.pem), ..files }
+    };
+    let (expired, long) = (-600..-60, -600..9_999_999);
+    let site = Site::start(&chain(expired.clone(), long.clone(), FOR_A_DAY), &[]).await;
+    doctor_says(&site.node.client(), "All is well").await;
+    let renewed = chain(expired.clone(), long.clone(), -60..999_999);
+    site.mount.swap(&renewed);
+    renewed.wait_until_used(&site.node.admin(), "https").await;
+    site.mount.swap(&chain(long.clone(), expired, long.clone()));
+    doctor_says(&site.node.client(), "the issuer's certificate in this file expired at").await;
+
+    let ending = chain(-600..8, long.clone(), long);
+    site.mount.swap(&ending);
+    doctor_says(&site.node.client(), "certificate-signer-expired").await;
+    let metric = "stint_tls_certificate_expiry_timestamp_seconds{port=\"https\"}";
+    assert!(site.node.admin().sample::<u64>(metric).await.unwrap() < renewed.expires_at);
+    assert!(!site.node.client().get("/api/v1/diagnosis").await.text().contains("connections fail"));
 }

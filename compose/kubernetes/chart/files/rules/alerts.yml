@@ -281,6 +281,18 @@ groups:
             new IDs.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintclustercertificateends'
 
+      # Tools that replace the certificate and then the key cause a refusal for a moment.
+      - alert: StintCertificateRefused
+        expr: last_over_time(stint_tls_certificate_refused[45s]) == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} refuses the new certificate for its port {{ $labels.port }}"
+          description: >-
+            The previous certificate is still in use. The next start takes the refused files, and may fail or cut off
+            the clients.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintcertificaterefused'
+
       # In the Compose fleet, all requests come through nginx. If you have another proxy, monitor it in the same way.
       - alert: StintProxyDown
         expr: last_over_time(up{job="nginx"}[45s]) == 0

@@ -3,8 +3,12 @@
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 
 /// The answer to plain HTTP. A redirect would hide that the client has just sent its API key in clear text.
-pub(super) const NOT_HTTPS: &str = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\n\
-    This port speaks HTTPS, but got plain HTTP: use https:// in the address.\n";
+pub(super) const NOT_HTTPS: &str = concat!(
+    "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\nconnection: close\r\n\r\n",
+    r#"{"type":"/docs/problems/https-required","title":"This port needs HTTPS","status":400,"#,
+    r#""detail":"this port speaks HTTPS, but got plain HTTP: use https:// in the address","request_id":"none"}"#,
+    "\n"
+);
 
 /// Tells handlers the scheme in the same way as a proxy does.
 pub(super) fn mark_request(headers: &mut HeaderMap) {
