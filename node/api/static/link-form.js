@@ -41,7 +41,8 @@ async function send(form, submitter) {
     const next = response.redirected ? response.url : response.status === 204 && response.headers.get("Location");
     if (next) return leaveFor(new URL(next, location.href));
     const page = await pageOf(response);
-    if (response.status >= 500 && !page.querySelector("[data-unsaved]")) throw new Error("", { cause: response.status });
+    const hasFailed = response.status >= 500 || response.status === 429;
+    if (hasFailed && !page.querySelector("[data-unsaved]")) throw new Error("", { cause: response.status });
     show(page, form.action);
     chooseZone();
     begin();
@@ -110,6 +111,10 @@ document.addEventListener("submit", (event) => {
     event.preventDefault();
   }
 });
+// The browser can't point at a wrong field that is folded away, and would silently refuse to send the form.
+document.addEventListener("invalid", ({ target }) => {
+  for (const fold of document.querySelectorAll("details")) if (target instanceof Node && fold.contains(target)) fold.open = true;
+}, true);
 addEventListener("beforeunload", (event) => {
   if (values() !== saved) event.preventDefault();
 });

@@ -38,7 +38,9 @@ const load = async (address, options) => {
     location.assign(response.url);
     return new Promise(() => {});
   }
-  return pageOf(response);
+  const page = await pageOf(response);
+  if (response.status === 429 && !page.querySelector("[data-inline]")) throw new Error("too many requests", { cause: 429 });
+  return page;
 };
 
 export const pageOf = async (response) => {
@@ -53,7 +55,9 @@ export const showFailure = (form, error) => {
   form.querySelector("[data-failure]")?.remove();
   const failure = Object.assign(document.createElement("p"), { className: "state bad", role: "alert", tabIndex: -1 });
   const cause = error.cause ? `The server answered with the status ${error.cause}.` : "The server didn’t answer.";
-  failure.textContent = `${cause} ${form.dataset.unsure ?? "The link may or may not have been saved."} What you typed is still here.`;
+  const outcome = form.dataset.unsure ?? "The link may or may not have been saved.";
+  const said = error.cause === 429 ? "There were too many requests, so nothing was done. Try again later." : `${cause} ${outcome}`;
+  failure.textContent = `${said} What you typed is still here.`;
   failure.dataset.failure = "";
   form.append(failure);
   failure.focus();

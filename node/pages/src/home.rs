@@ -13,12 +13,13 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
-use stint_api::http::error::Problem;
+use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Query, SingleLinkCreator};
 use stint_api::http::find_link::find;
 use stint_api::http::html::form::{
     LARGEST_FORM, parse_fields, read_fields, refuse_other_session, refuse_other_sites, signed_out,
 };
+use stint_api::http::html::format::sentence;
 use stint_api::http::html::held_form::hold;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::message::send_to;
@@ -29,6 +30,7 @@ use stint_api::http::state::Api;
 use stint_model::domain::access::Scope;
 use stint_model::domain::permit::{ReadLinks, Whose};
 use stint_model::ports::entropy::random_128;
+use stint_service::create::CreatedLink;
 
 use super::link_form::{Editor, LinkForm};
 use super::qr::ShortLink;
@@ -110,7 +112,11 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     if session.is_none() && !api.settings.anonymous_create {
         return Ok(signed_out(&api, &parts, body).await);
     }
-    let creator = SingleLinkCreator::from_request_parts(&mut parts, &api).await?;
+    let creator = match SingleLinkCreator::from_request_parts(&mut parts, &api).await {
+        // A stranger over the rate limit is refused before the form is read.
+        Err(problem) if problem.kind() != ProblemKind::RateLimited || session.is_none() => return Err(problem),
+        creator => creator,
+    };
     let fields = read_fields(&api, &parts.headers, body, LARGEST_FORM).await?;
     let submission: Submission = parse_fields(&fields)?;
     let refusal = match &session {
@@ -126,6 +132,10 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     home.editor.is_unsaved = !home.editor.form.url.is_empty();
     home.is_separate = !submission.separate.is_empty();
     home.editor.has_password = !submission.needs_password.is_empty();
+    let creator = match creator {
+        Ok(creator) => creator,
+        Err(problem) => return Ok(home.beyond_the_limit(problem)),
+    };
     if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {
         domain_choice::choose_default(&api, &session.permit()?, &home.editor.form.domain).await?;
     }
@@ -148,20 +158,27 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
             return Ok(home.show(&api, session.as_ref(), status).await);
         }
     };
-    if let Some(session) = session.as_ref().filter(|_| outcome.created) {
+    show_link(&api, session.as_ref(), &zone, &outcome).await
+}
+
+/// Shows the new link: above the list, if the user may read it.
+async fn show_link(
+    api: &Api,
+    session: Option<&Session>,
+    zone: &Zone,
+    outcome: &CreatedLink,
+) -> Result<Response, Problem> {
+    if let Some(session) = session.filter(|_| outcome.created) {
         api.links.note_creator(&outcome.link, &session.identity).await;
     }
-    if session
-        .as_ref()
-        .is_some_and(|it| it.permit::<ReadLinks>().is_ok() && it.identity.caller.may_touch(outcome.link.owner))
-    {
+    if session.is_some_and(|it| it.permit::<ReadLinks>().is_ok() && it.identity.caller.may_touch(outcome.link.owner)) {
         let existed = if outcome.created { "" } else { "&existed=yes" };
         let list =
             format!("{}/ui/links?made={}{existed}#result", api.settings.base_path(), api.path_name(&outcome.link));
         return Ok(Redirect::to(&list).into_response());
     }
-    let made = Some(ShortLink::new(&api, &outcome.link).await?);
-    Ok(page(StatusCode::OK, &Home { made, ..Home::empty(&api, session.as_ref(), &zone).await }))
+    let made = Some(ShortLink::new(api, &outcome.link, zone).await?);
+    Ok(page(StatusCode::OK, &Home { made, ..Home::empty(api, session, zone).await }))
 }
 
 impl Submission {
@@ -184,6 +201,15 @@ impl Home {
             self.editor.suggest_tags(api, session, Whose::Own).await;
         }
         page(status, &self)
+    }
+
+    /// The form as it was sent, with the status and headers of a reached rate limit.
+    fn beyond_the_limit(mut self, problem: Problem) -> Response {
+        self.editor.error = Some(("url".to_owned(), sentence(problem.detail())));
+        let (mut refusal, _) = problem.into_response().into_parts();
+        let (form, body) = page(refusal.status, &self).into_parts();
+        refusal.headers.extend(form.headers);
+        Response::from_parts(refusal, body)
     }
 
     /// The page with an empty form, on the team's default domain.

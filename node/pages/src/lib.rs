@@ -7,6 +7,7 @@ mod account;
 mod bin;
 mod changes;
 mod cluster;
+mod diversion;
 mod domain_choice;
 mod domains;
 mod guesser;

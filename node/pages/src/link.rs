@@ -34,6 +34,7 @@ use super::bin;
 use super::qr::{Look, ShortLink, file_name, inactive_reason};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
+use crate::diversion::Diversion;
 use crate::scripted::name_next_page;
 
 /// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired
@@ -63,6 +64,7 @@ struct Head {
     title: Option<String>,
     notes: Option<String>,
     url: String,
+    diversion: Option<Diversion>,
     /// The conditions and target of each rule.
     rules: Vec<(String, String)>,
     has_password: bool,
@@ -92,7 +94,7 @@ async fn show(
         return bin::deleted(&api, &session, &code, false).await;
     };
     // Load the page header first, so that its click total never includes a click that the statistics below lack.
-    let head = Head::load(&api, &session, &link, &Look::default()).await?;
+    let head = Head::load(&api, &session, &link, &Look::default(), &zone).await?;
     let selection = Selection::link(&session.permit()?, &link)?;
     let statistics = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Team).await? {
         Ok(statistics) => statistics,
@@ -128,7 +130,7 @@ async fn find_live(api: &Api, session: &Session, code: &str) -> Result<Option<Li
 }
 
 impl Head {
-    async fn load(api: &Api, session: &Session, link: &Link, look: &Look) -> Result<Self, Problem> {
+    async fn load(api: &Api, session: &Session, link: &Link, look: &Look, zone: &Zone) -> Result<Self, Problem> {
         let content = link.content_or_blank();
         let clicks = api.stats.totals(&session.permit()?, std::slice::from_ref(link)).await?;
         let other_name = |name: &Alias| OtherName {
@@ -142,7 +144,8 @@ impl Head {
             title: content.title.as_ref().map(ToString::to_string),
             notes: content.notes.as_ref().map(ToString::to_string),
             url: content.url.to_string(),
-            rules: content.options.rules.iter().map(|rule| (conditions(rule), rule.url.to_string())).collect(),
+            diversion: Diversion::of(api, link, zone),
+            rules: content.options.rules.iter().map(|rule| (conditions(rule, zone), rule.url.to_string())).collect(),
             has_password: content.options.password_hash.is_some(),
             other_names: link.naming.former_codes.iter().map(other_name).collect(),
             created: day(link.created_at),
@@ -158,7 +161,7 @@ impl Head {
 }
 
 /// Formats a rule's conditions, such as `ios or android, language de`.
-fn conditions(rule: &Rule) -> String {
+fn conditions(rule: &Rule, zone: &Zone) -> String {
     let lists = [("", &rule.devices), ("language ", &rule.languages), ("in ", &rule.countries)];
     let lists = lists
         .into_iter()
@@ -166,6 +169,6 @@ fn conditions(rule: &Rule) -> String {
         .map(|(word, values)| format!("{word}{}", values.join(" or ")));
     let times = [("from", rule.from), ("until", rule.until)]
         .into_iter()
-        .filter_map(|(word, at)| Some(format!("{word} {}", format::time(at?))));
+        .filter_map(|(word, at)| Some(format!("{word} {}", zone.at(at?).strftime("%-d %B %Y, %H:%M %Z"))));
     lists.chain(times).collect::<Vec<_>>().join(", ")
 }

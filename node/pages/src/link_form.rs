@@ -1,6 +1,7 @@
 //! The form that makes a link, and changes it later. It remembers what it showed, so that a save never undoes what
 //! somebody else has saved. `link_form.html` draws it, except for the target and the buttons.
 
+mod audience;
 mod campaign;
 mod editor;
 mod rules;
@@ -20,6 +21,7 @@ use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
 
 pub(super) use self::editor::Editor;
+pub(super) use self::schedule::notes_on_rows;
 use self::times::Moment;
 use super::links::split_tags;
 
@@ -74,9 +76,12 @@ pub(super) struct LinkForm {
     pub(super) rule_countries: Vec<String>,
     pub(super) rule_from: Vec<String>,
     pub(super) rule_until: Vec<String>,
-    /// The same times as people see and edit them: in `zone`, and without seconds. Earlier releases don't send them.
+    /// The same as people see and edit them: a day in `zone`, and a time without seconds. Earlier releases send none of
+    /// these, or the day and the time together in `rule_local_*`.
     pub(super) rule_local_from: Vec<String>,
+    pub(super) rule_from_time: Vec<String>,
     pub(super) rule_local_until: Vec<String>,
+    pub(super) rule_until_time: Vec<String>,
     /// Not empty if the rules' targets are saved as typed, without adding the link's UTM parameters.
     pub(super) rules_as_typed: String,
     /// Not empty if the form was submitted only to show more fields, and the link must not be saved.
@@ -197,7 +202,9 @@ impl LinkForm {
             rule_from: _,
             rule_until: _,
             rule_local_from: _,
+            rule_from_time: _,
             rule_local_until: _,
+            rule_until_time: _,
             rules_as_typed: _,
         } = self;
         let mut values = vec![

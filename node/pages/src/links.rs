@@ -28,6 +28,7 @@ use stint_service::lists::MAX_TAGS_IN_USE;
 
 use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
+use super::diversion::Diversion;
 use super::domain_choice::{self, Choice};
 use super::qr::{Existing, ShortLink, inactive_reason};
 
@@ -84,6 +85,7 @@ struct Row {
     url: String,
     /// The target, truncated and without its scheme.
     target: String,
+    diversion: Option<Diversion>,
     /// The name of the link's team. Only set in the list of all owners' links.
     team: Option<String>,
     tags: Vec<TagLink>,
@@ -129,7 +131,7 @@ async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Resu
         code => {
             let link = find(api, code, &reader).await?;
             let existing = (!filter.existed.is_empty()).then(|| Existing::new(api, &link));
-            Some(ShortLink { existing, ..ShortLink::new(api, &link).await? })
+            Some(ShortLink { existing, ..ShortLink::new(api, &link, zone).await? })
         }
     };
     let links = LinksPage {
@@ -194,6 +196,7 @@ impl Row {
             title: content.title.as_ref().map(ToString::to_string),
             url: content.url.as_str().to_owned(),
             target: without_scheme(content.url.as_str()).chars().take(URL_CHARACTERS).collect(),
+            diversion: Diversion::of(api, link, zone),
             team: None,
             tags: content.tags.iter().take(TAGS).map(tag).collect(),
             more_tags: content.tags.iter().count().saturating_sub(TAGS),

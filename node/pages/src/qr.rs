@@ -3,11 +3,15 @@
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::{day, sentence, without_scheme};
+use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_api::http::wire::parameters::{DEFAULT_MARGIN, MAX_MARGIN};
 use stint_model::domain::color::DarkColor;
 use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::timestamp::UnixMs;
+
+use crate::diversion::Diversion;
+use crate::link_form::notes_on_rows;
 
 pub(super) struct ShortLink {
     /// The link's name in `/ui/links/{name}`.
@@ -19,6 +23,9 @@ pub(super) struct ShortLink {
     pub(super) file: String,
     pub(super) qr: QrCode,
     pub(super) existing: Option<Existing>,
+    /// For a link that was just made: the rows that others hide, by their numbers.
+    pub(super) notes_on_rows: Vec<(usize, String)>,
+    pub(super) diversion: Option<Diversion>,
 }
 
 /// An existing link that was reused, instead of creating a new link to the same target.
@@ -60,8 +67,9 @@ pub(super) struct Look {
 }
 
 impl ShortLink {
-    pub(super) async fn new(api: &Api, link: &Link) -> Result<Self, Problem> {
-        Self::with(api, link, &Look::default()).await
+    pub(super) async fn new(api: &Api, link: &Link, zone: &Zone) -> Result<Self, Problem> {
+        let (notes_on_rows, diversion) = (notes_on_rows(link), Diversion::of(api, link, zone));
+        Ok(Self { notes_on_rows, diversion, ..Self::with(api, link, &Look::default()).await? })
     }
 
     pub(super) async fn with(api: &Api, link: &Link, look: &Look) -> Result<Self, Problem> {
@@ -91,6 +99,8 @@ impl ShortLink {
             url,
             qr,
             existing: None,
+            notes_on_rows: Vec::new(),
+            diversion: None,
         })
     }
 }

@@ -193,3 +193,84 @@ async fn the_offer_to_import_a_pasted_list_names_the_options_that_it_leaves_out(
         assert!(!page.text().contains("Import them all") && !page.text().contains("sesame"), "{page:?}");
     }
 }
+
+#[tokio::test]
+async fn the_pages_say_where_everybody_goes_after_an_offer_has_ended() {
+    let node = TestNode::start().await;
+    let (browser, shop) = Browser::of_shop(&node.client()).await;
+    let over = json!({ "url": "https://example.com/over", "from": "2021-01-01T00:00:00Z" });
+    let phones = json!({ "url": "https://example.com/app", "devices": ["ios"] });
+    let offer = json!({ "url": "https://example.com/offer", "until": "2022-02-02T00:00:00Z" });
+    let coming = json!({ "url": "https://example.com/next", "from": "2090-01-01T00:00:00Z" });
+    for (alias, rules, expected) in [
+        ("ended", json!([over, phones]), Some(("Since 1 January 2021, everybody goes to", 1))),
+        (
+            "phones",
+            json!([phones, over]),
+            Some(("Since 1 January 2021, everybody who fits no earlier rule goes to", 2)),
+        ),
+        ("later", json!([coming, offer, over]), Some(("Since 2 February 2022, everybody goes to", 3))),
+        ("usual", json!([coming, offer, phones]), None),
+    ] {
+        shop.create(&json!({ "url": "https://example.com/", "alias": alias, "rules": rules })).await;
+        assert_eq!(shop.location(alias).await == "https://example.com/over", expected.is_some());
+        for path in
+            [format!("/ui/links?q={alias}"), format!("/ui/links/{alias}"), format!("/ui/links/{alias}/settings")]
+        {
+            let page = browser.open(&path).await;
+            let (words, row) = expected.unwrap_or((" goes to", 0));
+            assert_eq!(page.text().contains(words), expected.is_some(), "{path}");
+            assert_eq!(page.text().contains(&format!("#target-{row}\"")), expected.is_some(), "{path}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_row_of_the_hint_ends_an_offer_for_phones_too_and_a_later_row_gets_a_note() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    let empty = browser.open("/ui/new").await;
+    assert!(
+        empty.text().contains("href=\"#from-0\"")
+            && empty.text().find("id=\"from-0\"") < empty.text().find("id=\"target-1\"")
+    );
+    let row = |devices, from, url| [("rule_devices", devices), ("rule_local_from", from), ("rule_url", url)];
+    let over = row("", "2021-01-01", "https://example.com/over");
+    let [ios, android] =
+        [("ios", ""), ("android", "2020-01-01")].map(|(device, from)| row(device, from, "https://example.com/app"));
+    for (alias, rows, target, has_note) in
+        [("first", [over, ios, android], "over", false), ("last", [ios, android, over], "app", true)]
+    {
+        let fields = [&[("url", "https://example.com/"), ("alias", alias)][..], &rows.concat()].concat();
+        let made = browser.submit("/ui/new", &fields).await;
+        for path in [made.header("location").trim_end_matches("#result"), &format!("/ui/links/{alias}/settings")] {
+            let page = browser.open(path).await;
+            assert_eq!(page.text().matches("of the other targets</a>:").count(), usize::from(has_note), "{path}");
+        }
+        let iphone =
+            [("user-agent", "Mozilla/5.0 (iPhone; CPU iPhone OS 17_0 like Mac OS X) Mobile/15E148 Safari/604.1")];
+        assert_eq!(
+            shop.get_with(&format!("/{alias}"), &iphone).await.header("location"),
+            format!("https://example.com/{target}")
+        );
+    }
+
+    // A row that still lacks its target keeps its place.
+    let fields = [&[("url", "https://example.com/")][..], &row("", "2021-01-01", ""), &ios].concat();
+    let refused = browser.submit("/ui/new", &fields).await;
+    assert!(between(&refused, "id=\"target-1\"", '>').contains("aria-invalid"), "{}", refused.text());
+    assert!(between(&refused, "id=\"from-1\"", '>').contains("2021-01-01"));
+}
+
+#[tokio::test]
+async fn a_reached_rate_limit_keeps_the_form_without_scripts() {
+    let node = TestNode::start_with(&[("http.limits.create", "1/1h")]).await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    shop.create(&json!({ "url": "https://example.com/first" })).await;
+    let refused = browser.submit("/", &[("url", "https://example.com/second"), ("title", "Kept")]).await;
+    assert_eq!(refused.status, 429);
+    assert!(refused.header("retry-after").parse::<u64>().unwrap() > 0);
+    for kept in ["value=\"https://example.com/second\"", "value=\"Kept\"", "id=\"url-error\""] {
+        assert!(refused.text().contains(kept), "{kept} in {}", refused.text());
+    }
+}

@@ -263,7 +263,10 @@ impl<'a> Layers<'a> {
             *response.status_mut() = written.status();
             replace_body(response, written);
         } else if let Some((address, languages)) = page {
-            replace_body(response, self.error_page(problem, address, languages.as_ref()));
+            // A form may show the problem itself, and so keep what was typed.
+            if !response.headers().contains_key(header::CONTENT_TYPE) {
+                replace_body(response, self.error_page(problem, address, languages.as_ref()));
+            }
         } else {
             let body = problem.body(api.settings.base_path(), self.exchange.id());
             replace_body(response, ([(header::CONTENT_TYPE, PROBLEM_JSON)], Json(body)).into_response());

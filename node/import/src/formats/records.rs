@@ -147,6 +147,11 @@ impl Records {
         if let Source::Lines(_, Shape::Table(_, Some(header))) = &self.source {
             remarks.push(format!("the text above the header row in {unit} {header} is not imported").into());
         }
+        if let Source::Lines(_, Shape::Table(table, _)) = &self.source
+            && let Some(header) = &table.guessed_header
+        {
+            remarks.push(format!("{header} is read as the header row, not as a link").into());
+        }
         Description { format, kind, unit, remarks, encoding: self.charset.used() }
     }
 

@@ -174,8 +174,8 @@ fn is_hint(line: &str) -> bool {
     line.starts_with("sep=")
 }
 
-/// The table whose column of targets the user has chosen by its number. For an update, that of short URLs is enough. If
-/// words stand above the column's first URL, their row is the header.
+/// The table whose column of targets the user has chosen by its number. For an update, that of short URLs is enough.
+/// Above the column's first URL, the header is the row with the most known headings, or else the first with words.
 fn with_numbered_target(rows: &[Sampled<'_>], numbered: &[(String, Field)], settings: &Settings) -> Option<Shape> {
     let column_of = |wanted: Field| numbered.iter().rfind(|(_, field)| *field == wanted);
     let (number, field) = match column_of(Field::Url) {
@@ -199,13 +199,24 @@ fn with_numbered_target(rows: &[Sampled<'_>], numbered: &[(String, Field)], sett
             && !row.contains(char::is_numeric)
             && target(row).is_some_and(|cell| cell.contains(char::is_alphabetic))
     };
-    let header = above.iter().find(|(_, row)| has_headings(row));
+    let with_words = above.iter().find(|(_, row)| has_headings(row));
+    let known_headings =
+        |row: &str| cells(row, delimiter).iter().filter(|cell| Field::named(cell.trim()).is_some()).count();
+    // A single word such as `Links` can be a title.
+    let is_known =
+        |row: &str| known_headings(row) > 0 && (filled_cells(row) > 1 || with_words.is_none() && target(row).is_some());
+    let header =
+        above.iter().rev().filter(|(_, row)| is_known(row)).max_by_key(|(_, row)| known_headings(row)).or(with_words);
     let headings = match header {
         Some((_, row)) => cells(row, delimiter),
         None => vec![Cow::from(""); cells(first, delimiter).len()],
     };
     Some(Shape::Table(
-        Table { delimiter, header: Header::new(&headings, &settings.columns) },
+        Table {
+            delimiter,
+            header: Header::new(&headings, &settings.columns),
+            guessed_header: header.map(|(_, row)| quote(&row.replace('\t', ", "))),
+        },
         header.map(|(line, _)| *line),
     ))
 }
@@ -337,7 +348,7 @@ impl<'a> Grid<'a> {
         let is_known =
             matches!(choices[..], [(_, Url)] | [(_, Url), (_, Alias | ShortUrl)] | [(_, Alias | ShortUrl), (_, Url)]);
         let header = Header::new(&vec![""; self.width()], &choices);
-        is_known.then_some(Table { delimiter: self.delimiter, header })
+        is_known.then_some(Table { delimiter: self.delimiter, header, guessed_header: None })
     }
 
     /// What a column contains, judged by its cells; `None` if it is empty.

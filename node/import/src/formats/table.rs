@@ -22,6 +22,8 @@ const MAX_UNNAMED: usize = 100;
 pub(super) struct Table {
     pub(super) delimiter: u8,
     pub(super) header: Arc<Header>,
+    /// The header row, if it may as well have been a link without a target.
+    pub(super) guessed_header: Option<String>,
 }
 
 impl Table {
@@ -33,7 +35,7 @@ impl Table {
         let read = |delimiter| {
             let header = Header::new(&cells(line, delimiter), choices);
             let recognised = (settings.recognise)(&header.names, choices);
-            (Self { delimiter, header }, recognised)
+            (Self { delimiter, header, guessed_header: None }, recognised)
         };
         let is_header = |it: &Recognised| it.has_targets || it.has_names && !settings.needs_targets;
         let tables = DELIMITERS.into_iter().rev().map(read).filter(|(_, recognised)| is_header(recognised));
@@ -45,7 +47,8 @@ impl Table {
         let mut names = self.header.names.clone();
         if width > names.len() && (self.delimiter == b'\t' || names.len() == 1) {
             names.resize(width.min(names.len() + MAX_UNNAMED), String::new());
-            *self = Self { delimiter: b'\t', header: Header::new(&names, &self.header.choices) };
+            self.delimiter = b'\t';
+            self.header = Header::new(&names, &self.header.choices);
         }
     }
 

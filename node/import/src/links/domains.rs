@@ -182,8 +182,6 @@ impl Domains {
             let lacks_only_folder = find_by.iter().any(|found| found.ends_with(&format!("/{name}")));
             let is_rival = match (first, source) {
                 (_, Source::OwnUrl) | (Source::Path, Source::Path) | (Source::OtherUrl, Source::OtherUrl) => true,
-                // Of two columns with slugs, the first decides.
-                (Source::Alias, Source::Alias) => false,
                 (_, Source::Path | Source::Alias) | (Source::OtherUrl, Source::Beside) => !lacks_only_folder,
                 _ => false,
             };

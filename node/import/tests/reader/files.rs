@@ -196,3 +196,22 @@ fn a_workbook_that_unpacks_to_too_much_is_refused() {
         assert_has(read_with(file, &small).unwrap_err(), &["unpacks to more than 1 MiB"]);
     }
 }
+
+#[test]
+fn with_numbered_columns_a_row_with_a_known_heading_is_the_header() {
+    let numbered = Options { columns: [("1".into(), Field::Alias), ("2".into(), Field::Url)].into(), ..options() };
+    let link = "plans,https://example.org/plans,opensesame\n";
+    let expected = read_with(format!("alias,url,password\n{link}"), &options());
+    assert_eq!(expected.as_ref().unwrap()[0]["password"], "opensesame");
+    for above in [
+        "Slug,Landing 2027,Password",
+        "Kurz,,Password",
+        "Made by,marketing,\nKurz,Ziel 2,Password",
+        "Link,,\nKurz,Ziel,Password",
+    ] {
+        assert_eq!(read_with(format!("{above}\n{link}"), &numbered), expected, "{above}");
+    }
+    let unfinished = look("menu,tbd\nmap,https://example.org/map\n", &numbered).unwrap();
+    assert_has(format!("{unfinished:?}"), &["`menu,tbd` is read as the header row"]);
+    assert_eq!(read_with("password,example.org/a\nmap,https://example.org/map\n", &numbered).unwrap().len(), 2);
+}

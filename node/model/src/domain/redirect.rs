@@ -83,6 +83,34 @@ impl Fields for RedirectOptions {
     };
 }
 
+/// A rule that takes the visitors who would otherwise get the link's own target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CatchAll<'a> {
+    pub index: usize,
+    pub rule: &'a Rule,
+    /// Since when the same rules have decided, if that is known.
+    pub since: Option<UnixMs>,
+    /// Whether earlier rules still take some visitors.
+    pub has_exceptions: bool,
+}
+
+impl RedirectOptions {
+    /// The rule that decides where this visitor goes, with its index.
+    pub fn rule_for(&self, visitor: &Visitor<'_>) -> Option<(usize, &Rule)> {
+        self.rules.iter().enumerate().find(|(_, rule)| rule.matches(visitor))
+    }
+
+    /// The rule because of which nobody gets the link's own target at this time, if there is one.
+    pub fn catch_all(&self, at: UnixMs) -> Option<CatchAll<'_>> {
+        // A visitor of whom nothing is known matches only rules that match everybody.
+        let (index, rule) = self.rule_for(&Visitor { system: "", device: "", language: "", country: "", at })?;
+        let earlier = &self.rules[..index];
+        let last_end = earlier.iter().filter_map(|earlier| earlier.until).filter(|until| *until <= at).max();
+        let has_exceptions = earlier.iter().any(|earlier| earlier.is_in_force(at));
+        Some(CatchAll { index, rule, since: rule.from.max(last_end), has_exceptions })
+    }
+}
+
 impl Rule {
     /// Whether the visitor meets all conditions. Case doesn't matter.
     pub fn matches(&self, visitor: &Visitor<'_>) -> bool {
@@ -93,8 +121,11 @@ impl Rule {
         allows(&self.devices, &[visitor.system, visitor.device])
             && (self.languages.is_empty() || self.languages.iter().any(|wanted| is_language(wanted, &language)))
             && allows(&self.countries, &[visitor.country])
-            && self.from.is_none_or(|from| from <= visitor.at)
-            && self.until.is_none_or(|until| visitor.at < until)
+            && self.is_in_force(visitor.at)
+    }
+
+    fn is_in_force(&self, at: UnixMs) -> bool {
+        self.from.is_none_or(|from| from <= at) && self.until.is_none_or(|until| at < until)
     }
 }
 

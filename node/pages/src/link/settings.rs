@@ -183,7 +183,7 @@ impl Visit<'_> {
         let mut teams = if layout.is_admin { bin::team_names(api, session).await? } else { HashMap::new() };
         let team = teams.remove(&link.owner);
         let other_teams = bin::receiving_teams(teams);
-        let head = Head { is_for_settings: true, ..Head::load(api, session, link, look).await? };
+        let head = Head { is_for_settings: true, ..Head::load(api, session, link, look, zone).await? };
         let is_unsaved = typed.is_some();
         let mut editor = Editor::new(api, typed.unwrap_or_else(|| self.form(link)), zone);
         let is_own = link.owner == session.identity.caller.owner;

@@ -90,12 +90,21 @@ impl Editor {
     pub(crate) fn error_in_row(&self, number: impl std::fmt::Display) -> Option<&str> {
         let (field, advice) = self.error.as_ref().filter(|(field, _)| field.starts_with("rules"))?;
         let index = field.split(['[', ']']).nth(1).and_then(|index| index.parse::<usize>().ok()).unwrap_or(0);
-        ((index + 1).to_string() == number.to_string()).then_some(advice)
+        // Errors count the rows with a target first, and then those that lack it.
+        let (filled, others): (Vec<_>, Vec<_>) =
+            (1..=self.rows.len()).partition(|at| !self.rows[at - 1].url.is_empty());
+        let wrong = filled.into_iter().chain(others).nth(index)?;
+        (wrong.to_string() == number.to_string()).then_some(advice)
     }
 
-    /// The number of the first empty row for any device, or else of the last row.
-    pub(crate) fn open_row(&self) -> usize {
-        self.rows.iter().position(|row| *row == Row::default()).map_or(self.rows.len(), |index| index + 1)
+    /// After "More rows": the number of the first empty row, which gets the focus. Otherwise 0.
+    pub(crate) fn next_row(&self) -> usize {
+        if self.form.more == "rules" { self.rows.len().min(self.form.used_rows().len() + 1) } else { 0 }
+    }
+
+    /// Whether a script may choose the browser's time zone, because nobody has chosen one, and no time depends on it.
+    pub(crate) fn takes_own_zone(&self) -> bool {
+        !self.form.has_times() && !self.is_unsaved && self.form.more.is_empty()
     }
 
     /// What hides the rule at this index.
@@ -105,11 +114,7 @@ impl Editor {
 
     /// The same for the top of the page, each with its row's number. A form that was refused has only its error there.
     pub(crate) fn notes_on_rows(&self) -> Vec<(usize, String)> {
-        if self.error.is_some() {
-            return Vec::new();
-        }
-        let note = |index| Some((index + 1, self.form.note_on_row(&self.rows, index, &self.zone)?));
-        (0..self.rows.len()).filter_map(note).collect()
+        if self.error.is_some() { Vec::new() } else { self.form.notes_on_rows(&self.zone) }
     }
 
     /// Whether the form requires a password, so that the duplicate of a protected link isn't unprotected by accident.

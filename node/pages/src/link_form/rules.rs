@@ -4,6 +4,7 @@ use stint_api::http::error::Problem;
 use stint_api::http::wire::rules::{MAX_RULES, RuleBody};
 use stint_model::domain::redirect::Rule;
 
+use super::times::Moment;
 use super::{LinkForm, campaign, given, unwrapped, wrong};
 use crate::links::split_tags;
 use crate::names::{country_code, language_code};
@@ -70,11 +71,21 @@ impl LinkForm {
                 devices: cell(&self.rule_devices),
                 languages: cell(&self.rule_languages),
                 countries: cell(&self.rule_countries),
-                from: self.edited_time(cell(&self.rule_from), self.rule_local_from.get(at)),
-                until: self.edited_time(cell(&self.rule_until), self.rule_local_until.get(at)),
+                from: self.edited_time(
+                    Moment::Start,
+                    cell(&self.rule_from),
+                    self.rule_local_from.get(at),
+                    &cell(&self.rule_from_time),
+                ),
+                until: self.edited_time(
+                    Moment::End,
+                    cell(&self.rule_until),
+                    self.rule_local_until.get(at),
+                    &cell(&self.rule_until_time),
+                ),
             }
         };
-        // Keep one row above the limit, so that validation refuses too many rules instead of silently dropping them.
+        // The page has one more row than the limit. Keep all, so that validation refuses too many rules.
         (0..self.rule_url.len().min(MAX_RULES + 1)).map(row).collect()
     }
 
@@ -96,17 +107,28 @@ impl LinkForm {
 
     pub(super) fn set_rows(&mut self, rows: Vec<Row>) {
         self.rule_local_from.clear();
+        self.rule_from_time.clear();
         self.rule_local_until.clear();
+        self.rule_until_time.clear();
         (self.rule_url, self.rule_devices, self.rule_languages, self.rule_countries, self.rule_from, self.rule_until) =
             rows.into_iter()
                 .map(|row| (row.url, row.devices, row.languages, row.countries, row.from, row.until))
                 .collect();
     }
 
-    /// The rows to show: those with a target in their order, and some empty ones to fill in.
+    /// The rows in which something is entered, in their order. The page numbers them from 1.
+    pub(super) fn used_rows(&self) -> Vec<Row> {
+        self.rows().into_iter().filter(|row| !row.url.is_empty() || row.is_begun()).collect()
+    }
+
+    /// Whether the page has room for its empty row above the others.
+    pub(crate) fn offers_first_row(&self) -> bool {
+        self.used_rows().len() < MAX_RULES
+    }
+
+    /// The numbered rows to show: the used ones, and some empty ones to fill in.
     pub(super) fn offered_rows(&self) -> Vec<Row> {
-        let mut rows = self.filled_rows();
-        rows.extend(self.rows().into_iter().filter(Row::is_begun));
+        let mut rows = self.used_rows();
         let phones = OFFERED.into_iter().filter(|device| rows.iter().all(|row| row.devices != *device));
         let empty: Vec<_> = phones.chain(["", ""]).map(|it| Row { devices: it.to_owned(), ..Row::default() }).collect();
         rows.extend(empty.into_iter().take(MAX_RULES.saturating_sub(rows.len())));

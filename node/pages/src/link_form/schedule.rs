@@ -1,15 +1,14 @@
 //! The times of the form's rules, such as "after this date, send visitors here", and what would hide such a rule.
 
-use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use stint_api::http::error::Problem;
 use stint_api::http::html::zone::Zone;
+use stint_model::domain::link::Link;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::rules::Row;
 use super::times::Moment;
 use super::{LinkForm, wrong};
-use crate::links::split_tags;
 
 /// Why visitors who fit a row don't get its target.
 enum Hidden {
@@ -17,6 +16,7 @@ enum Hidden {
     Expiry,
     /// The earlier row with this number takes all of them.
     ByRow(usize),
+    /// The earlier row with this number goes on after this row has begun, and keeps some of them.
     PartlyByRow(usize),
 }
 
@@ -28,23 +28,25 @@ impl Hidden {
                 format!("row {number} comes first and takes all these visitors; let it end before this row begins")
             }
             Self::PartlyByRow(number) => {
-                format!("row {number} comes first, so visitors who fit both rows get its target")
+                format!(
+                    "row {number} comes first and goes on, so visitors who fit both rows keep its target; let it end before this row begins"
+                )
             }
         }
     }
 }
 
 impl Row {
-    /// The value of the field "From".
-    pub(crate) fn local_from(&self, zone: &Zone) -> String {
-        local(&self.from, zone)
+    /// The values of the fields "From" and "Start time".
+    pub(crate) fn local_from(&self, zone: &Zone) -> (String, String) {
+        fields(Moment::Start, &self.from, zone)
     }
 
-    pub(crate) fn local_until(&self, zone: &Zone) -> String {
-        local(&self.until, zone)
+    pub(crate) fn local_until(&self, zone: &Zone) -> (String, String) {
+        fields(Moment::End, &self.until, zone)
     }
 
-    pub(super) const fn has_times(&self) -> bool {
+    pub(crate) const fn has_times(&self) -> bool {
         !self.from.is_empty() || !self.until.is_empty()
     }
 
@@ -60,35 +62,39 @@ impl Row {
         self.covers(other) && other.covers(self)
     }
 
-    fn overlaps(&self, later: &Self) -> bool {
-        self.start() < later.end() && later.start() < self.end()
+    /// Whether this row applies already when `later` begins, and goes on for some of its visitors. A row that begins
+    /// above another one is meant to replace it.
+    fn outlasts_start_of(&self, later: &Self) -> bool {
+        self.start() < later.start() && later.start() < self.end() && self.shares_visitors_with(later)
     }
 
     /// Whether every visitor who fits `later` surely fits this row too.
     fn covers(&self, later: &Self) -> bool {
-        let includes = |own: &str, other: &str| {
-            own.is_empty() || !other.is_empty() && split_tags(other).iter().all(|it| split_tags(own).contains(it))
-        };
-        self.start() <= later.start()
-            && later.end() <= self.end()
-            && includes(&self.devices, &later.devices)
-            && includes(&self.languages, &later.languages)
-            && includes(&self.countries, &later.countries)
+        self.start() <= later.start() && later.end() <= self.end() && self.has_all_visitors_of(later)
     }
 }
 
+/// What hides each of a link's rules, with the number of its row.
+pub(crate) fn notes_on_rows(link: &Link) -> Vec<(usize, String)> {
+    let utc = Zone(TimeZone::UTC);
+    LinkForm::of(String::new(), link, &utc).notes_on_rows(&utc)
+}
+
 impl LinkForm {
-    /// A rule's time. `exact` stays unless its field was edited, because the field has no seconds, and can't tell the
-    /// two hours apart that have the same name when summer time ends.
-    pub(super) fn edited_time(&self, exact: String, typed: Option<&String>) -> String {
-        let Some(typed) = typed.map(|typed| typed.trim()) else { return exact };
-        let Ok(zone) = Zone(TimeZone::UTC).unless(&self.zone) else { return typed.to_owned() };
-        if exact.parse::<UnixMs>().is_ok() && typed == local(&exact, &zone) {
-            return exact;
+    /// A rule's time. `exact` stays unless its fields were edited, because they have no seconds, and can't tell the two
+    /// hours apart that have the same name when summer time ends.
+    pub(super) fn edited_time(&self, moment: Moment, exact: String, day: Option<&String>, time: &str) -> String {
+        let Some(day) = day.map(|day| day.trim()) else { return exact };
+        let (day, time) = day.split_once('T').unwrap_or((day, time));
+        let as_typed = || format!("{day}T{time}").trim_end_matches('T').to_owned();
+        let Ok(zone) = Zone(TimeZone::UTC).unless(&self.zone) else { return as_typed() };
+        if let Ok(stored) = exact.parse() {
+            let (shown_day, shown_time) = moment.fields(Some(stored), &zone);
+            if day == shown_day && (time == shown_time || time == zone.at(stored).strftime("%H:%M").to_string()) {
+                return exact;
+            }
         }
-        let moment = typed.parse::<DateTime>().and_then(|time| zone.0.to_timestamp(time)).ok();
-        let moment = moment.and_then(|moment| UnixMs::new(moment.as_millisecond()).ok());
-        moment.map_or_else(|| typed.to_owned(), |moment| moment.to_string())
+        moment.read(day, time, &zone).map_or_else(|_| as_typed(), Option::unwrap_or_default)
     }
 
     /// Whether any field has a time, whose meaning would change with the zone.
@@ -99,18 +105,21 @@ impl LinkForm {
     /// Refuses wrong times, and a row with new conditions that could never apply. Other rows only get a note.
     pub(super) fn check_schedule(&self, before: &Self, zone: &Zone) -> Result<(), Problem> {
         let earlier = before.filled_rows();
-        let rows = self.filled_rows();
-        for (index, row) in rows.iter().enumerate() {
-            let refuse = |advice: &str| Err(wrong(&format!("rules[{index}].from"), advice));
+        let rows = self.used_rows();
+        for (rule, (index, row)) in rows.iter().enumerate().filter(|(_, row)| !row.url.is_empty()).enumerate() {
+            let refuse = |advice: &str| Err(wrong(&format!("rules[{rule}].from"), advice));
+            if [&row.from, &row.until].iter().any(|time| time.starts_with('T')) {
+                return refuse("choose a day too, or remove the time");
+            }
             if [&row.from, &row.until].iter().any(|time| !time.is_empty() && time.parse::<UnixMs>().is_err()) {
-                return refuse(
-                    "choose a day and a time between the years 1970 and 9998, and a time zone from the list",
-                );
+                return refuse("choose a day between the years 1970 and 9998, and a time zone from the list");
             }
             if row.start() >= row.end() {
                 return refuse("choose an end after the start");
             }
-            let twins = |rows: &[Row]| rows.iter().filter(|other| other.has_conditions_of(row)).count();
+            let twins = |rows: &[Row]| {
+                rows.iter().filter(|other| !other.url.is_empty() && other.has_conditions_of(row)).count()
+            };
             let is_new = twins(&rows[..=index]) > twins(&earlier);
             if is_new && let Some(hidden @ (Hidden::Expiry | Hidden::ByRow(_))) = self.hidden(&rows, index, zone) {
                 return refuse(&hidden.advice());
@@ -124,6 +133,12 @@ impl LinkForm {
         self.hidden(rows, index, zone).map(|hidden| hidden.advice())
     }
 
+    /// All such notes, each with its row's number.
+    pub(super) fn notes_on_rows(&self, zone: &Zone) -> Vec<(usize, String)> {
+        let rows = self.used_rows();
+        (0..rows.len()).filter_map(|index| Some((index + 1, self.note_on_row(&rows, index, zone)?))).collect()
+    }
+
     fn hidden(&self, rows: &[Row], index: usize, zone: &Zone) -> Option<Hidden> {
         let row = rows.get(index).filter(|row| !row.url.is_empty())?;
         let expiry = Moment::End.read(&self.expires_at, &self.expires_time, zone).ok().flatten();
@@ -131,13 +146,19 @@ impl LinkForm {
             return Some(Hidden::Expiry);
         }
         let first = |hides: fn(&Row, &Row) -> bool| {
-            Some(rows[..index].iter().position(|it| (it.has_times() || row.has_times()) && hides(it, row))? + 1)
+            Some(
+                rows[..index]
+                    .iter()
+                    .position(|it| !it.url.is_empty() && (it.has_times() || row.has_times()) && hides(it, row))?
+                    + 1,
+            )
         };
-        first(Row::covers).map(Hidden::ByRow).or_else(|| first(Row::overlaps).map(Hidden::PartlyByRow))
+        first(Row::covers).map(Hidden::ByRow).or_else(|| first(Row::outlasts_start_of).map(Hidden::PartlyByRow))
     }
 }
 
-/// A time in RFC 3339 as the value of a field `datetime-local`. Other text stays as it is.
-fn local(time: &str, zone: &Zone) -> String {
-    time.parse().map_or_else(|_| time.to_owned(), |moment| zone.at(moment).strftime("%Y-%m-%dT%H:%M").to_string())
+/// A time in RFC 3339 as the values of a day's and a time's field. What couldn't be read stays as it was typed.
+fn fields(moment: Moment, time: &str, zone: &Zone) -> (String, String) {
+    let (day, clock) = time.split_once('T').unwrap_or((time, ""));
+    time.parse().map_or_else(|_| (day.to_owned(), clock.to_owned()), |exact| moment.fields(Some(exact), zone))
 }

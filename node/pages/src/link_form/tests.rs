@@ -120,3 +120,48 @@ fn a_pasted_campaign_replaces_the_unedited_fields_of_a_duplicate() {
         assert_eq!(request["url"], format!("b.example/?{expected}"));
     }
 }
+
+#[test]
+fn a_rows_day_needs_no_time_and_its_stored_seconds_stay_until_it_is_edited() {
+    let times = |fields: &str| {
+        let rule = &created(&format!("url=a.example&zone=Europe/Berlin&rule_url=b.example&{fields}"))["rules"][0];
+        [&rule["from"], &rule["until"]].map(|time| time.as_str().unwrap_or_default().to_owned())
+    };
+    assert_eq!(
+        times("rule_local_from=2030-07-01&rule_local_until=2030-07-02"),
+        ["2030-06-30T22:00:00.000Z", "2030-07-02T21:59:59.999Z"]
+    );
+    let exact = "2030-06-30T22:00:30.456Z";
+    for (typed, expected) in [
+        ("2030-07-01&rule_from_time=00:00", exact),
+        ("2030-07-01T00:00", exact),
+        ("2030-07-01&rule_from_time=09:15", "2030-07-01T07:15:00.000Z"),
+    ] {
+        assert_eq!(times(&format!("rule_from={exact}&rule_local_from={typed}"))[0], expected, "{typed}");
+    }
+}
+
+#[test]
+fn only_a_row_that_goes_on_for_the_visitors_of_a_later_start_gets_a_note() {
+    let row = |devices: &str, languages: &str, from: &str| rules::Row {
+        url: "b.example".to_owned(),
+        devices: devices.to_owned(),
+        languages: languages.to_owned(),
+        from: if from.is_empty() { String::new() } else { format!("2030-{from}-01T00:00:00Z") },
+        ..rules::Row::default()
+    };
+    for (first, second, has_note) in [
+        (row("ios", "", ""), row("", "", "03"), true),
+        (row("ios", "", ""), row("phone", "", "03"), true),
+        (row("", "de-AT", ""), row("", "German", "03"), true),
+        (row("ios", "", ""), row("android", "", "03"), false),
+        (row("ios", "", ""), row("computer", "", "03"), false),
+        (row("", "de", ""), row("", "fr", "03"), false),
+        (row("ios", "", "03"), row("", "", "03"), false),
+        (row("", "", "03"), row("ios", "", ""), false),
+    ] {
+        let mut form = LinkForm::default();
+        form.set_rows(vec![first, second]);
+        assert_eq!(!form.notes_on_rows(&berlin()).is_empty(), has_note, "{:?}", form.rows());
+    }
+}

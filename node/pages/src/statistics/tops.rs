@@ -5,6 +5,7 @@ use stint_api::http::state::Api;
 use stint_model::domain::link::Link;
 use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
+use stint_model::domain::timestamp::UnixMs;
 use stint_service::stats::{Ranked, Top};
 
 use super::panels::{ALL_ROWS, ROWS, figure, grouped};
@@ -126,7 +127,9 @@ fn link_label(api: &Api, query: &StatisticsQuery, audience: Audience, link: &Lin
         return (short, None, None);
     }
     let content = link.content_or_blank();
-    let about = content.title.as_ref().map_or_else(|| without_scheme(content.url.as_str()), |title| title.as_str());
+    let diverted = content.options.catch_all(UnixMs::from_clock(api.clock.unix_ms()));
+    let target = diverted.map_or(content.url.as_str(), |found| found.rule.url.as_str());
+    let about = content.title.as_ref().map_or_else(|| without_scheme(target), |title| title.as_str());
     let same_days = query.with(&[("tag", ""), ("domain", ""), ("owner", "")]);
     let address = format!("{}/ui/links/{}{same_days}", api.settings.base_path(), api.path_name(link));
     (if link.domain().is_some() { short } else { code }, Some(about.chars().take(ABOUT).collect()), Some(address))

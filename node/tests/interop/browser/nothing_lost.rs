@@ -83,15 +83,48 @@ async fn a_target_for_after_a_date_is_set_in_the_forms_zone_unless_something_hid
         browser.press("Save").await;
         browser.sees(said).await;
     };
-    save(json!({ "from-4": "2080-03-01T09:00", "target-4": "https://example.com/over" }), "expires before this row")
-        .await;
+    save(
+        json!({ "from-4": "2080-03-01", "from-time-4": "09:00", "target-4": "https://example.com/over" }),
+        "expires before this row",
+    )
+    .await;
     save(json!({ "expires_at": "", "expires_time": "" }), "Row 1 comes first and takes all").await;
-    save(json!({ "until-1": "2080-04-01T09:00" }), "Row 2 of the other targets").await;
-    save(json!({ "until-1": "2080-03-01T09:00" }), "Saved").await;
+    save(json!({ "until-1": "2080-04-01", "until-time-1": "09:00" }), "Row 2 of the other targets").await;
+    save(json!({ "until-1": "2080-03-01" }), "Saved").await;
     // A twin of the second row could never apply.
-    save(json!({ "from-5": "2080-03-01T09:00", "target-5": "https://example.com/twin" }), "Row 2 comes first").await;
+    save(
+        json!({ "from-5": "2080-03-01", "from-time-5": "09:00", "target-5": "https://example.com/twin" }),
+        "Row 2 comes first",
+    )
+    .await;
     let rules = &node.client().get("/api/v1/links/offer").await.json()["rules"];
     let march = "2080-03-01T00:00:00.000Z";
     assert_eq!([&rules[0]["from"], &rules[0]["until"], &rules[1]["from"]], [exact, march, march]);
     assert_eq!(browser.end(&["/settings"]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn more_rows_and_a_rate_limit_keep_the_form_with_its_zone() {
+    let node = TestNode::start_with(&[("http.limits.create", "1/1h")]).await;
+    let key = json!({ "name": "shop", "owner": "shop", "scopes": ["links:read", "links:write"] });
+    let key = node.client().post("/api/v1/keys", &key).await.json()["key"].as_str().unwrap().to_owned();
+    node.client().with_key(Some(&key)).create(&json!({ "url": "https://example.com/first" })).await;
+    let browser = Chromium::start(&format!("http://{}", node.node.address)).await;
+    browser.open("/ui/new").await;
+    browser.sign_in(&key).await;
+    browser.fill("Target", "https://example.com/second").await;
+    browser.press("Create link").await;
+    browser.find("//*[@id='url-error']").await;
+    assert_eq!(browser.run("return url.value", &[]).await, "https://example.com/second");
+    browser.end(&["/ui/new"]).await;
+
+    let browser = signed_in(&node, "/ui/new").await;
+    browser.run("rules.open = true; document.getElementById('zone').value = 'Asia/Tokyo'", &[]).await;
+    browser.press("More rows").await;
+    browser.find("//select[@autofocus]").await;
+    let place = browser
+        .run("return [document.activeElement.id, scrollY > 0, document.getElementById('zone').value]", &[])
+        .await;
+    assert_eq!(place, json!(["devices-1", true, "Asia/Tokyo"]));
+    browser.end(&[]).await;
 }

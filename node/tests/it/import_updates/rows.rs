@@ -20,9 +20,13 @@ async fn a_former_address_finds_a_link_only_without_a_slug_and_two_links_in_a_ro
         let (code, _, said) = update(&node, &format!("Short link,Keyword,url\n{cells},@new\n"), &[]).await;
         assert!(code == 1 && said.contains("are different links") && !said.contains("lacks the"), "{cells}: {said}");
     }
-    let (code, _, said) = update(&node, "Slug,Short link,url\nfair,https://sho.rt/jobs,@new\n", &[]).await;
-    assert!(code == 1 && said.contains("are different links"), "{said}");
-    assert_eq!(visit(&admin, "sho.rt", "jobs").await, "old");
+    for file in ["Slug,Short link,url\nfair,https://sho.rt/jobs,@new\n", "Slug,Alias,url\nfair,jobs,@new\n"] {
+        let (code, _, said) = update(&node, file, &[]).await;
+        assert!(code == 1 && said.contains("are different links"), "{said}");
+    }
+    for name in ["jobs", "fair"] {
+        assert_eq!(visit(&admin, "sho.rt", name).await, "old");
+    }
 
     let file = "Slug,Short link,url\n,https://bit.ly/jobs,@new\nautumn,https://bit.ly/leaves,@autumn\n";
     assert_eq!(update(&node, file, &[]).await.0, 0);

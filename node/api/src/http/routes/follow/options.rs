@@ -95,5 +95,5 @@ fn by_rules<'a>(api: &Api, request: &Parts, options: &'a RedirectOptions, now: U
         country: country.as_deref().unwrap_or_default(),
         at: now,
     };
-    options.rules.iter().find(|rule| rule.matches(&visitor)).map(|rule| &rule.url)
+    options.rule_for(&visitor).map(|(_, rule)| &rule.url)
 }

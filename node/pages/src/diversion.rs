@@ -1,0 +1,42 @@
+//! Says where visitors go while a rule keeps all of them from a link's own target.
+
+use jiff::SignedDuration;
+use stint_api::http::html::format::without_scheme;
+use stint_api::http::html::zone::Zone;
+use stint_api::http::state::Api;
+use stint_model::domain::link::Link;
+use stint_model::domain::timestamp::UnixMs;
+
+use crate::qr::inactive_reason;
+
+pub(crate) struct Diversion {
+    /// The words before the target, such as "Since 1 January 2030, everybody goes to".
+    pub(crate) words: String,
+    pub(crate) url: String,
+    /// The number of the rule's row in the link's form.
+    pub(crate) row: usize,
+}
+
+impl Diversion {
+    /// `None` if some visitors get the link's own target, or nobody can open the link.
+    pub(crate) fn of(api: &Api, link: &Link, zone: &Zone) -> Option<Self> {
+        let now = UnixMs::from_clock(api.clock.unix_ms());
+        let found = link.options().catch_all(now).filter(|_| inactive_reason(api, link, now).is_none())?;
+        // An earlier rule may end in the last millisecond of a day, and this one at midnight.
+        let day = |moment, nudge| {
+            zone.at(moment).saturating_add(SignedDuration::from_millis(nudge)).strftime("%-d %B %Y").to_string()
+        };
+        let time = match (found.since.map(|since| day(since, 1)), found.rule.until.map(|until| day(until, -1))) {
+            (Some(since), Some(until)) => format!("From {since} until {until}"),
+            (Some(since), None) => format!("Since {since}"),
+            (None, Some(until)) => format!("Until {until}"),
+            (None, None) => "Now".to_owned(),
+        };
+        let who = if found.has_exceptions { "everybody who fits no earlier rule" } else { "everybody" };
+        Some(Self { words: format!("{time}, {who} goes to"), url: found.rule.url.to_string(), row: found.index + 1 })
+    }
+
+    pub(crate) fn short_url(&self) -> &str {
+        without_scheme(&self.url)
+    }
+}
