@@ -26,6 +26,10 @@ RULES = [
     r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` (must be|is unknown)",
     r"is not a short domain of this service|no team has ",
     r"isn't scrambled|has another number of digits|the name matches the pattern|is decided when it is added",
+    # Objects that are also in answers stay open in the document, so that generated clients survive a new field.
+    r"(?s) (rules\[\d+\]|social|disabled)\..*: unknown field|unknown field .*, expected one of `scheme`",
+    # Schemathesis' coverage phase sends an empty text for this date-time.
+    r" rules\[\d+\]\.from: use RFC 3339",
     # One field depends on another.
     r" (start|stride|offset|remainder|max|floor|resume|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
     r" (digits: use|period: say when) |: leave `\w+` out, because ",

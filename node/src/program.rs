@@ -210,6 +210,7 @@ fn run_with_target(
 ) -> anyhow::Result<ExitCode> {
     match target {
         Target::Server { url, key } => tokio_runtime()?.block_on(command(&Connection::to_server(url, key))),
+        Target::Unclear => Ok(ask_for_server()),
         Target::DataDir(dir) => {
             anyhow::ensure!(dir.join("FORMAT").exists(), "there is no data directory of Stint at {}", dir.display());
             let data_dir = Some(dir.display().to_string());
@@ -284,6 +285,11 @@ fn environment() -> Result<ClientEnvironment, ExitCode> {
 /// Reads the environment. No other code does this.
 fn variables() -> Result<Vec<(String, String)>, ConfigError> {
     unicode_variables(std::env::vars_os())
+}
+
+fn ask_for_server() -> ExitCode {
+    print_error("STINT_SERVERS is only for your services: name one node with --server or STINT_SERVER");
+    ExitCode::from(EXIT_USAGE)
 }
 
 fn report_problems(problems: &ConfigError) -> ExitCode {

@@ -94,7 +94,8 @@ type Config struct {
 	Timeout   time.Duration // how long one request to a server may take; by default 3 seconds
 }
 
-// String leaves out the key, so that a Config can be logged.
+// String leaves out the key, for fmt and log. json.Marshal and slog's JSON handler print the key, so give them
+// config.String() instead of a Config.
 func (c Config) String() string {
 	return fmt.Sprintf("{Servers:%v Key:*** Namespace:%s Reserve:%v Timeout:%v}",
 		c.Servers, c.Namespace, c.Reserve, c.Timeout)
@@ -190,7 +191,7 @@ func New(config Config) *IDs {
 	}
 	shared := &cluster{slots: make(chan struct{}, slots), unreservedSlots: make(chan struct{}, slots-reservedSlots)}
 	for _, i := range newRandom().Perm(len(config.Servers)) {
-		url := strings.TrimRight(config.Servers[i], "/") + "/api/v1/ids"
+		url := strings.TrimRight(strings.TrimSpace(config.Servers[i]), "/") + "/api/v1/ids"
 		shared.servers = append(shared.servers, &server{url: url, requests: map[bool]int{}})
 	}
 	return newIDs(config, shared)
@@ -290,6 +291,15 @@ func NewClientOnDemand(config Config, caFile string) (*Client, error) {
 
 // Next is like IDs.Next for this namespace.
 func (c *Client) Next(ctx context.Context, namespace string) (int64, error) {
+	return c.ids(namespace).Next(ctx)
+}
+
+// Text is like IDs.Text for this namespace.
+func (c *Client) Text(ctx context.Context, namespace, prefix string) (string, error) {
+	return c.ids(namespace).Text(ctx, prefix)
+}
+
+func (c *Client) ids(namespace string) *IDs {
 	ids, isKnown := c.byName.Load(namespace)
 	if !isKnown {
 		config := c.template.config
@@ -299,9 +309,9 @@ func (c *Client) Next(ctx context.Context, namespace string) (int64, error) {
 		ids, _ = c.byName.LoadOrStore(namespace, created)
 	}
 	if c.template.closing.Err() != nil {
-		return 0, ErrClosed
+		return c.template
 	}
-	return ids.(*IDs).Next(ctx)
+	return ids.(*IDs)
 }
 
 // Close drops the reserved IDs and ends all waiting calls.

@@ -81,6 +81,14 @@ export class Client<Big extends boolean = false> {
      * @returns {Promise<Big extends true ? bigint : number>}
      */
     next(namespace: string): Promise<Big extends true ? bigint : number>;
+    /**
+     * Like `text` of `Ids`, for this namespace.
+     *
+     * @param {string} namespace
+     * @param {string} prefix
+     * @returns {Promise<string>}
+     */
+    text(namespace: string, prefix: string): Promise<string>;
     /** Drops the reserved IDs and ends all waiting calls. */
     close(): void;
 }

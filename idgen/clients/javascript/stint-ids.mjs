@@ -68,7 +68,7 @@ class Server {
    * @param {import('node:tls').SecureContext} [secureContext] has the authorities of `caFile`
    */
   constructor(url, secureContext) {
-    this.url = new URL(`${url.replace(/\/+$/, '')}/api/v1/ids`);
+    this.url = new URL(`${url.trim().replace(/\/+$/, '')}/api/v1/ids`);
     if (secureContext && this.url.protocol === 'https:') {
       this.agent = new Agent({ secureContext, keepAlive: true, timeout: MAX_IDLE });
     }
@@ -362,6 +362,7 @@ export class Ids {
         const body = status === 200 && !this.#isMisdirected(answer.body) ? answer.body : {};
         ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
+          this.#failures.clear();
           for (const [place, call] of calls.entries()) {
             call.id = ranges[place].next;
             this.#calls.delete(call);
@@ -457,7 +458,6 @@ export class Ids {
     this.#size = count;
     this.#isRefilling = false;
     this.#isWanted = false;
-    if (ranges.length > 0) this.#failures.clear();
     this.#wake();
   }
 
@@ -541,9 +541,24 @@ export class Client {
    * @returns {Promise<Big extends true ? bigint : number>}
    */
   async next(namespace) {
+    return this.#ids(namespace).next();
+  }
+
+  /**
+   * Like `text` of `Ids`, for this namespace.
+   *
+   * @param {string} namespace
+   * @param {string} prefix
+   * @returns {Promise<string>}
+   */
+  async text(namespace, prefix) {
+    return this.#ids(namespace).text(prefix);
+  }
+
+  #ids(namespace) {
     if (this.#isClosed) throw new Error('the client is closed');
     if (!this.#byName.has(namespace)) this.#byName.set(namespace, this.#create(namespace));
-    return this.#byName.get(namespace).next();
+    return this.#byName.get(namespace);
   }
 
   /** Drops the reserved IDs and ends all waiting calls. */

@@ -91,7 +91,8 @@ class Ids:
         `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
         `on_demand`: whether each call waits for a request. The IDs of an ordered namespace then come in order.
         """
-        self._servers = [urllib.parse.urlsplit(url) for url in ([servers] if isinstance(servers, str) else servers)]
+        urls = [servers] if isinstance(servers, str) else servers
+        self._servers = [urllib.parse.urlsplit(url.strip()) for url in urls]
         if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
             raise ValueError(f"servers must be URLs such as http://node-1:8080, not {servers!r}")
         self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
@@ -173,6 +174,14 @@ class Client:
     async def next_async(self, namespace: str) -> int:
         """Like `next`, but other tasks of asyncio run while it waits."""
         return await self._ids(namespace).next_async()
+
+    def text(self, namespace: str, prefix: str) -> str:
+        """Like `Ids.text` for this namespace."""
+        return self._ids(namespace).text(prefix)
+
+    async def text_async(self, namespace: str, prefix: str) -> str:
+        """Like `text`, but other tasks of asyncio run while it waits."""
+        return await self._ids(namespace).text_async(prefix)
 
     def close(self) -> None:
         """Drops the reserved IDs and ends all waiting calls."""

@@ -45,7 +45,7 @@ public class Program {
       return switch (line[0]) {
         case "open" -> {
           String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
-          var servers = List.of(line[1].split(","));
+          var servers = List.of(URLDecoder.decode(line[1], StandardCharsets.UTF_8).split(","));
           ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           authority = null;
@@ -66,7 +66,7 @@ public class Program {
         case "each" -> String.join(" ", Stream.of(line[1].split(",")).map(name -> "" + client.next(name)).toList());
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "repeat" -> repeat(line[1].equals("id"), Integer.parseInt(line[2]));
-        case "text" -> ids.text(line[1]);
+        case "text" -> line.length > 2 ? client.text(line[2], line[1]) : ids.text(line[1]);
         case "why" -> why();
         case "pickle" -> pickle();
         case "pins" -> String.valueOf(pins());

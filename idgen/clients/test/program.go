@@ -54,9 +54,10 @@ func run(line []string) (string, error) {
 	switch line[0] {
 	case "open":
 		patience = seconds(line[6])
+		servers, _ := url.PathUnescape(line[1])
 		key, _ := url.PathUnescape(line[2])
 		config = stint.Config{
-			Servers:   strings.Split(line[1], ","),
+			Servers:   strings.Split(servers, ","),
 			Key:       key,
 			Namespace: line[3],
 			Reserve:   seconds(line[4]) + 1, // 0 would mean the default.
@@ -93,6 +94,9 @@ func run(line []string) (string, error) {
 		count, _ := strconv.Atoi(line[2])
 		return "ok", repeat(ctx, line[1] == "id", count)
 	case "text":
+		if len(line) > 2 {
+			return client.Text(ctx, line[2], line[1])
+		}
 		return ids.Text(ctx, line[1])
 	case "why":
 		text := fmt.Sprintf("%v %#v %+v %#v %+v %#v", lastError, lastError, ids, ids, config, config)

@@ -15,11 +15,12 @@ const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
     const options = { reserve, timeout, patience, bigint: true, caFile, onDemand };
+    const urls = decodeURIComponent(servers).split(',');
     onDemand = undefined;
     caFile = undefined;
-    ids = new Ids(servers.split(','), decodeURIComponent(key), namespace, options);
-    client = new Client(servers.split(','), decodeURIComponent(key), options);
-    withNumbers = new Ids(servers.split(','), decodeURIComponent(key), namespace, { ...options, bigint: false });
+    ids = new Ids(urls, decodeURIComponent(key), namespace, options);
+    client = new Client(urls, decodeURIComponent(key), options);
+    withNumbers = new Ids(urls, decodeURIComponent(key), namespace, { ...options, bigint: false });
     return 'ok';
   },
   demand() {
@@ -64,7 +65,7 @@ const commands = {
     }
     return `${text}-${last}`;
   },
-  text: (prefix) => ids.text(prefix),
+  text: (prefix, namespace) => (namespace ? client.text(namespace, prefix) : ids.text(prefix)),
   pins() {
     const ended = () => true;
     const hasRunOtherWork = new Promise((resolve) => setTimeout(resolve, 0, false));

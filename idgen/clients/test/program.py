@@ -9,7 +9,7 @@ It reads commands from stdin and answers each with a line:
     start NAMESPACES                                       ok; like `each`, but all at once and in the background
     join                                                   the result of each started call: an ID, or `failed`
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
-    text PREFIX                                            a new ID as text
+    text PREFIX [NAMESPACE]                                a new ID as text; with NAMESPACE, from the client for all
     close                                                  ok
     why                                                    the last error and the client, as a log would show them
     pickle                                                 `same` if the last error survives serializing (Python, Java)
@@ -21,7 +21,8 @@ It reads commands from stdin and answers each with a line:
     demand                                                 ok; the next client has the option `on_demand`
     drop                                                   ok; drops the client without closing it (only Rust)
 
-KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or `forked`.
+SERVERS and KEY are percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or
+`forked`.
 """
 import asyncio
 import concurrent.futures
@@ -94,6 +95,7 @@ for line in sys.stdin:
     try:
         if command == "open":
             servers, key, namespace, *times = arguments
+            servers = urllib.parse.unquote(servers)
             key = urllib.parse.unquote(key)
             reserve, timeout, patience = map(float, times)
             options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
@@ -121,7 +123,7 @@ for line in sys.stdin:
             for _ in range(int(arguments[1])):
                 make()
         elif command == "text":
-            answer = [ids.text(arguments[0])]
+            answer = [client.text(arguments[1], arguments[0]) if arguments[1:] else ids.text(arguments[0])]
         elif command == "fork":
             answer = fork(int(arguments[0]))
         elif command == "why":

@@ -334,6 +334,16 @@ class Rules(Kinds, Tenants, Connections):
             self.assertEqual(self.ask("text ord"), text)
             self.ask("close")
 
+    def test_the_client_for_all_namespaces_issues_texts_too(self):
+        self.open()
+        self.assertEqual(self.ask("text ord orders"), "ord_0000000000001")
+        self.ask("close")
+        self.assertEqual(self.ask("text ord orders"), "closed")
+
+    def test_spaces_around_a_server_are_ignored(self):
+        self.assertEqual(self.ask(f"open %20{self.server.url}/%20 {KEY} orders 60 {DEADLINE} 5"), "ok")
+        self.assertEqual(self.ask("runs 1"), "1-1")
+
     def test_a_closed_client_issues_no_ids_and_sends_no_requests(self):
         self.open()
         self.draw(4)

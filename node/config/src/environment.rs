@@ -14,6 +14,8 @@ use super::value::WebUrl;
 
 const PREFIX: &str = "STINT_";
 const SERVER: &str = "STINT_SERVER";
+/// The services in the manual's recipes read this. Stint doesn't use its value.
+const SERVERS: &str = "STINT_SERVERS";
 const KEY: &str = "STINT_KEY";
 const FROM_KEY: &str = "STINT_FROM_KEY";
 const ADMIN_KEY: &str = "auth.admin_key";
@@ -33,6 +35,8 @@ pub(super) const ALIASES: [(&str, &str); 6] = [
 pub struct ClientEnvironment {
     /// `STINT_SERVER`.
     pub server: Option<WebUrl>,
+    /// Whether `STINT_SERVERS` is set, which may be a typing error for `STINT_SERVER`.
+    pub has_servers: bool,
     /// `STINT_KEY`, otherwise `STINT_ADMIN_KEY`.
     pub key: Option<Secret>,
     /// `STINT_FROM_KEY`: the API key of another shortener, to import links from.
@@ -71,7 +75,7 @@ pub fn client_environment(
     let key = environment.values.remove(KEY).or_else(|| environment.values.remove(ADMIN_KEY));
     let [key, from_key] = [key, environment.values.remove(FROM_KEY)].map(|variable| Some(Secret::new(variable?.text)));
     ConfigError::check(environment.problems)?;
-    Ok(ClientEnvironment { server, key, from_key })
+    Ok(ClientEnvironment { server, has_servers: environment.values.contains_key(SERVERS), key, from_key })
 }
 
 /// Converts the environment to text. Variables of other programs are ignored if they aren't UTF-8.
@@ -148,7 +152,7 @@ impl Environment {
 fn known_names(schema: &Schema) -> BTreeMap<String, String> {
     let systematic = schema.keys().map(|key| (variable_of(key), key.to_owned()));
     let aliases = ALIASES.iter().map(|(name, key)| ((*name).to_owned(), (*key).to_owned()));
-    let client = [SERVER, KEY, FROM_KEY].into_iter().map(|name| (name.to_owned(), name.to_owned()));
+    let client = [SERVER, SERVERS, KEY, FROM_KEY].into_iter().map(|name| (name.to_owned(), name.to_owned()));
     systematic.chain(aliases).chain(client).collect()
 }
 

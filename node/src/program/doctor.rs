@@ -8,7 +8,7 @@ use stint_cli::args::DoctorArgs;
 use stint_cli::client::{Connection, ask_for_diagnosis, print_diagnosis};
 use stint_config::{Config, Role, Secret, WebUrl};
 
-use super::{configuration, console, environment, report_problems, tokio_runtime};
+use super::{ask_for_server, configuration, console, environment, report_problems, tokio_runtime};
 use crate::app::rehearse_start;
 
 /// What `stint doctor` examines: a running node, or a configuration whose connections it tries itself.
@@ -44,6 +44,9 @@ fn subject(file: Option<&Path>, args: &DoctorArgs) -> Result<Subject, ExitCode> 
     ids.only |= cluster.serve_ids || database.primary_urls.is_empty();
     if ids.only && cluster.allocators.is_empty() {
         cluster.allocators = cluster.peers.iter().map(|peer| peer.address.clone()).collect();
+        if cluster.allocators.is_empty() && environment.has_servers {
+            return Err(ask_for_server());
+        }
         if cluster.allocators.is_empty() {
             return Ok(Subject::Running(local_node(&configuration(file, Role::Dev, &[])?.config, key)));
         }

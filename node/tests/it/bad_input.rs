@@ -126,6 +126,7 @@ async fn the_error_for_an_invalid_field_names_it() {
         (r#"{"url":"https://a.example","restore":{"created_at":"yesterday"}}"#, "restore.created_at"),
         (r#"{"url":"https://a.example","restore":{"clicks":-1}}"#, "restore.clicks"),
         (r#"{"url":"https://a.example","restore":{"clicks":1000000000001}}"#, "restore.clicks"),
+        (r#"{"url":"https://a.example","max_visits":1e999}"#, "max_visits"),
         (r#"{"url":7}"#, "url"),
         ("{}", "url"),
     ] {
@@ -146,10 +147,11 @@ async fn bodies_that_are_no_json_are_refused() {
         &b"{\"url\":\"https://a.exa"[..],
         b"",
         b"url=https://a.example",
+        b"{\"tags\":null \"url\":\"https://a.example\"}",
+        b"{\"url\":\"https://a.example\",\"tags\":nullx}",
         b"{\"url\":\"https://a.example\"} trailing",
         b"{\"url\":\"\\ud800\"}",
         b"{\"url\":\"https://a.example/\xff\xfe\"}",
-        b"{\"url\":\"https://a.example\",\"max_visits\":1e999}",
         b"\xef\xbb\xbf{\"url\":\"https://a.example\"}",
     ] {
         post_raw(&node.client(), json, Body::from(body.to_vec())).await.problem(400, "malformed-body");
@@ -233,4 +235,48 @@ async fn a_repeated_field_is_refused_after_a_whole_number_with_a_fraction_too() 
     let link = post(r#"{"title": "v\" 2.0", "max_visits":1e2, "url": "https://a.example/1.0"}"#).await.json();
     assert_eq!([&link["title"], &link["url"]], ["v\" 2.0", "https://a.example/1.0"]);
     assert_eq!(link["max_visits"], 100);
+}
+
+#[tokio::test]
+async fn an_optional_null_is_absent_in_a_post_and_valid_json_is_never_called_invalid() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    let document = admin.get("/openapi.json").await.json();
+    let mut tried = 0;
+    for (path, operations) in document["paths"].as_object().unwrap() {
+        let schema = operations["post"]["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str();
+        let Some(schema) = schema.and_then(|name| document.pointer(&name[1..])).filter(|_| !path.contains('{')) else {
+            continue;
+        };
+        for field in schema["properties"].as_object().into_iter().flat_map(serde_json::Map::keys) {
+            let is_required = schema["required"].as_array().is_some_and(|all| all.contains(&json!(field)));
+            let null = admin.post(path, &json!({ field: null })).await;
+            if !is_required {
+                assert_eq!(null.json()["field"], admin.post(path, &json!({})).await.json()["field"], "{path} {field}");
+            }
+            let wrong = admin.post(path, &json!({ field: [[7]] })).await;
+            assert!(
+                wrong.status == 422 && wrong.json()["field"].as_str().unwrap().starts_with(field),
+                "{path}: {wrong:?}"
+            );
+            tried += 1;
+        }
+    }
+    assert!(tried > 30);
+    assert_eq!(
+        admin.post("/api/v1/namespaces", &json!({ "name": "n", "compact": null, "ordered": null })).await.status,
+        201
+    );
+    assert_eq!(
+        admin.post("/api/v1/ids", &json!({ "as": null, "count": null, "namespace": "n" })).await.json()["ids"],
+        json!([1])
+    );
+    for (body, field) in
+        [(json!({ "namespace": null }), "namespace"), (json!({ "namespace": "n", "cuont": null }), "cuont")]
+    {
+        assert_eq!(admin.post("/api/v1/ids", &body).await.json()["field"], field);
+    }
+    let rules = json!([{ "url": "https://b.example/", "devices": ["ios"], "languages": null }]);
+    admin.create(&json!({ "url": "https://a.example/", "alias": "kept", "tags": null, "rules": rules })).await;
+    admin.patch("/api/v1/links/kept", &json!({ "rules": rules })).await.problem(422, "invalid-field");
 }

@@ -5,7 +5,7 @@ use std::process::{Output, Stdio};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use crate::support::{Cluster, DEADLINE, Program, command, commands, last_line, run_client, shell};
+use crate::support::{Cluster, DEADLINE, Program, command, commands, last_line, run, run_client, shell};
 
 async fn stint(node: &Program, line: &str) -> Output {
     run_client(node, &line.split(' ').collect::<Vec<_>>()).await
@@ -132,4 +132,18 @@ async fn the_guide_works_as_typed_after_the_quick_start_of_the_allocators() {
     let typed = typed.replace("127.0.0.1", &format!("127.{}.{middle}.{low}", 100 + high));
     std::fs::write(dir.path().join("typed"), format!("trap 'kill -KILL $(jobs -p)' EXIT\n{typed}")).unwrap();
     check_answers(&guide, shell("timeout 90 bash -e typed", dir.path(), &[]).await);
+}
+
+#[tokio::test]
+async fn the_servers_of_the_recipes_break_no_command_and_choose_no_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Program::start(dir.path()).await;
+    let settings = [("STINT_SERVERS", "http://a:8080,http://b:8080"), ("STINT_KEY", node.key.as_str())];
+    for command in [&["config", "check"][..], &["namespaces", "list", "--server", &node.base]] {
+        assert!(run(command, &settings).await.status.success(), "{command:?}");
+    }
+    for command in [&["namespaces", "list"][..], &["cluster", "status"], &["doctor"]] {
+        let said = last_line(&run(command, &settings).await, 64);
+        assert!(said.contains("with --server or STINT_SERVER"), "{said}");
+    }
 }

@@ -77,7 +77,7 @@ async fn no_command_reads_a_counter_or_seems_to_set_one() {
         ("WATCH orders", "-ERR unknown command 'WATCH'"),
         ("INCRBY orders 0", "-ERR use an increment"),
         ("INCRBYFLOAT orders 1", "-ERR unknown command 'INCRBYFLOAT'"),
-        ("EVAL return(redis.call('INCRBY',KEYS[1],ARGV[1])-1) 1 orders 1", "-ERR unknown command 'EVAL'"),
+        ("EVAL return(redis.call('INCRBY',KEYS[1],ARGV[1])-1) 1 orders 1", "-ERR scripts don't run here"),
         ("SET orders 5", "-ERR this could repeat IDs"),
         ("SET orders NX", "-ERR this could repeat IDs"),
         ("SET orders 5 XX", "-ERR this could repeat IDs"),

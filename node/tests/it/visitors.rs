@@ -50,6 +50,7 @@ async fn bots_use_up_no_visit_and_libraries_use_one_but_only_people_count_as_cli
     ];
     let libraries = [
         "python-requests/2.32.3",
+        "go-resty/2.17.2 (https://github.com/go-resty/resty)",
         "Go-http-client/2.0",
         "okhttp/5.1.0 (Android)",
         "node",
@@ -79,9 +80,9 @@ async fn bots_use_up_no_visit_and_libraries_use_one_but_only_people_count_as_cli
             assert_eq!(client.get_with("/open", &[("user-agent", agent), ("dnt", "1")]).await.status, 302, "{agent}");
         }
     }
-    assert_eq!(client.get("/api/v1/links/limited/stats").await.json()["visits"], 7 + 10);
-    let stats = stats(&client, 13 + 2 * 7 + 2 * 10).await;
-    assert_eq!((&stats["people"], &stats["bots"]), (&json!(2 * 10), &json!(13 + 2 * 7)));
+    assert_eq!(client.get("/api/v1/links/limited/stats").await.json()["visits"], 8 + 10);
+    let stats = stats(&client, 13 + 2 * 8 + 2 * 10).await;
+    assert_eq!((&stats["people"], &stats["bots"]), (&json!(2 * 10), &json!(13 + 2 * 8)));
 }
 
 #[tokio::test]

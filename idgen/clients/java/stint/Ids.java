@@ -106,9 +106,18 @@ public final class Ids implements AutoCloseable {
 
     /** Like {@link Ids#next} for this namespace. */
     public long next(String namespace) {
+      return ids(namespace).next();
+    }
+
+    /** Like {@link Ids#text} for this namespace. */
+    public String text(String namespace, String prefix) {
+      return ids(namespace).text(prefix);
+    }
+
+    private Ids ids(String namespace) {
       Ids ids = byName.computeIfAbsent(namespace, create);
       if (isClosed) ids.close();
-      return ids.next();
+      return ids;
     }
 
     /** Drops the reserved IDs and ends all waiting calls. */
@@ -150,7 +159,7 @@ public final class Ids implements AutoCloseable {
     private double unanswered;
 
     private Server(String url) {
-      uri = URI.create(url.replaceAll("/+$", "") + "/api/v1/ids");
+      uri = URI.create(url.strip().replaceAll("/+$", "") + "/api/v1/ids");
     }
 
     /** If a later request was answered, then only one namespace was slow. */
@@ -598,7 +607,10 @@ public final class Ids implements AutoCloseable {
         boolean isSuccess = status == 200 && !isMisdirected(answer.body);
         if (isSuccess && !isOnDemand) received = Range.allOf(answer.body, now() + maxAge);
         hasIds = !received.isEmpty() || isSuccess && isOnDemand && serve(served, answer.body);
-        if (hasIds) break;
+        if (hasIds) {
+          failures.clear();
+          break;
+        }
         Problem problem = problem(answer);
         if (status == 409 && problem.type.equals("ids-not-reservable") && !isOnDemand) {
           isOnDemand = true;
@@ -731,7 +743,6 @@ public final class Ids implements AutoCloseable {
       refusedUntil = refused != null ? now() + 1 : 0;
       size = count;
       isRefilling = false;
-      if (!received.isEmpty()) failures.clear();
       changed.signalAll();
     } finally {
       lock.unlock();

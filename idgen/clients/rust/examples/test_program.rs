@@ -37,7 +37,7 @@ impl Program {
         let time = |text: &str| Duration::from_secs_f64(text.parse().expect("it is a number"));
         match *command {
             ["open", servers, key, namespace, reserve, timeout, patience] => {
-                let builder = Ids::builder(servers.split(','), decode(key), namespace)
+                let builder = Ids::builder(decode(servers).split(','), decode(key), namespace)
                     .on_demand(std::mem::take(&mut self.on_demand));
                 let mut builder = builder.reserve(time(reserve)).timeout(time(timeout)).patience(time(patience));
                 if let Some(pem) = self.authority.take() {
@@ -69,6 +69,7 @@ impl Program {
                 (0..number(count)).try_for_each(|_| getrandom::fill(&mut [0; 16])).expect("the system has randomness");
             }
             ["text", prefix] => return ids()?.text(prefix),
+            ["text", prefix, namespace] => return self.client.as_ref().ok_or(Error::Closed)?.text(namespace, prefix),
             ["fork", count] => return self.fork(number(count)),
             ["pins"] => {
                 let poll = pin!(ids()?.text_async("ord")).poll(&mut Context::from_waker(Waker::noop()));

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use crate::as_text;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::http::Form;
@@ -47,6 +48,24 @@ impl Client {
     /// As for [`Ids::next`](crate::Ids::next).
     pub async fn next_async(&self, namespace: &str) -> Result<i64, Error> {
         self.namespace(namespace)?.next_async().await
+    }
+
+    /// Like [`Ids::text`](crate::Ids::text) for this namespace.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Ids::next`](crate::Ids::next).
+    pub fn text(&self, namespace: &str, prefix: &str) -> Result<String, Error> {
+        Ok(as_text(prefix, self.next(namespace)?))
+    }
+
+    /// Like [`text`](Self::text), but waits without blocking the thread.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Ids::next`](crate::Ids::next).
+    pub async fn text_async(&self, namespace: &str, prefix: &str) -> Result<String, Error> {
+        Ok(as_text(prefix, self.next_async(namespace).await?))
     }
 
     /// Like [`Ids::close`](crate::Ids::close), for all namespaces.

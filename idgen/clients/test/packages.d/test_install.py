@@ -128,6 +128,28 @@ class JavaScript(Package):
         self.assertEqual((installed / "LICENSE").read_bytes(), LICENCE)
         self.assertEqual(json.loads((installed / "package.json").read_text())["version"], VERSION)
 
+    def test_commonjs_gets_ids_and_the_classes_of_import_where_node_can_require_those(self) -> None:
+        project = Project("javascript")
+        project.write("package.json", "{}")
+        project.write(
+            "use.cts",
+            """import { Ids } from 'stint-ids';
+            declare const process: any, console: any;
+            new Ids(process.env.STINT_SERVERS, process.env.STINT_KEY, 'orders').next().then(console.log);""",
+        )
+        project.run(block("ids/clients.md", "npm install") + f"{self.TSC} use.cts")
+        self.check_id(project.run(f"'{TOOLS.parent}/old-node/bin/node' use.cjs"))
+        are_same = "it.Refused === require('stint-ids').Refused"
+        compare = f"import('stint-ids').then((it) => console.log({are_same}, !!process.features.require_module))"
+        self.assertIn(project.run('node -e "$1"', compare), ("true true\n", "false false\n"))
+
+    def test_the_form_for_commonjs_is_that_of_the_code(self) -> None:
+        project = Project()
+        project.run(f"'{CLIENTS}/commonjs' .")
+        for name in ("stint-ids.cjs", "stint-ids.d.cts"):
+            is_current = (project.path / name).read_text() == (CLIENTS / "javascript" / name).read_text()
+            self.assertTrue(is_current, "run idgen/clients/commonjs")
+
     def test_the_declarations_are_those_of_the_code(self) -> None:
         project = Project()
         # To write the file again, run this in its directory.
@@ -139,17 +161,21 @@ class JavaScript(Package):
 
 
 class Go(Package):
-    def project(self, install: str) -> Project:
+    def project(self, install: str, module: str = "stint") -> Project:
         project = Project("go")
         project.copy("use.go")
-        project.run(f"go mod init use\n{install}")
-        licence = project.run("cat \"$(go list -m -f '{{.Dir}}' stint)/LICENSE\"")
+        project.run(f"sed -i 's|\t\"stint\"|\tstint \"{module}\"|' use.go\ngo mod init use\n{install}")
+        licence = project.run("cat \"$(go list -m -f '{{.Dir}}' \"$1\")/LICENSE\"", module)
         self.assertEqual(licence.encode(), LICENCE)
         return project
 
     def test_the_archive_gets_ids(self) -> None:
-        project = self.project(block("ids/clients.md", "tar -xzf"))
+        project = self.project(block("ids/clients.md", "tar -xzf") + "go mod verify", "stint.invalid/ids")
         self.check_program(project, "go run .", unknown="unknown authority", misnamed="IP SANs")
+
+    def test_the_archive_also_works_under_its_own_path(self) -> None:
+        install = block("ids/clients.md", "tar -xzf").replace("stint.invalid/ids", "stint")
+        self.check_id(self.project(install).run('go run . "$@"', NODE, "-"))
 
     def test_it_installs_from_git_by_branch_and_by_version(self) -> None:
         create_repository()
@@ -178,6 +204,9 @@ class Java(Package):
         )
         project.prelude = f""". '{CLIENTS}/maven-offline'; use_debians_plugins '{WORK}/maven'
             mvn() {{ command mvn --batch-mode --offline "${{maven_options[@]}}" "$@"; }}"""
+        # The default plugin of Maven 3.8, which Debian lacks, can't read the POM in a jar.
+        project.run(f"""mkdir unpacked; cd unpacked; jar xf ../stint-ids-*.jar; rm -r META-INF/maven
+            jar cf ../stint-ids-{VERSION}.jar .""")
         project.run(block("ids/clients.md", "mvn install") + "mvn compile")
         jar = WORK / f"maven/stint/stint-ids/{VERSION}/stint-ids-{VERSION}.jar"
         program = f"java -XX:TieredStopAtLevel=1 -cp 'target/classes:{jar}' Use"

@@ -1,6 +1,7 @@
 //! Reads the parts of a request that handlers need. Each rejection is a problem that says what to change.
 
 mod body;
+mod json;
 mod on_domain;
 
 use std::fmt::Display;
@@ -22,9 +23,8 @@ use stint_service::creator::{Creator, Interruption};
 use stint_service::keys::Checked;
 use stint_service::limits::Allowance;
 
-pub use self::body::{
-    JsonBody, content_type, parse_fields, parse_object, read_body, read_json, read_upload, wrong_content_type,
-};
+pub use self::body::{JsonBody, content_type, read_body, read_json, read_upload, wrong_content_type};
+pub use self::json::{parse_fields, parse_object, parse_posted};
 pub(super) use self::on_domain::OnDomain;
 use super::account;
 use super::error::{Problem, ProblemKind};

@@ -2,10 +2,14 @@
 
 mod go_hints;
 
-use utoipa::openapi::OpenApi;
 use utoipa::openapi::security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityScheme};
 use utoipa::openapi::server::Server;
+use utoipa::openapi::{OpenApi, RefOr, Schema};
 use utoipa::{Modify, OpenApi as Derive};
+
+/// Requests refuse unknown fields in these objects. If the document said so, generated clients would also refuse the
+/// answers of a release that adds a field.
+const IN_REQUESTS_AND_ANSWERS: [&str; 4] = ["DisabledBody", "RuleBody", "ShortDomainSettings", "SocialBody"];
 
 #[derive(Derive)]
 #[openapi(
@@ -53,7 +57,13 @@ pub(super) fn to_json(routes: impl IntoIterator<Item = OpenApi>, base: &str) -> 
     let operations: Vec<_> = operations.flatten().collect();
     let used: Vec<_> = operations.iter().flat_map(|operation| &operation.tags).flatten().collect();
     document.tags.get_or_insert_default().retain(|tag| used.contains(&&tag.name));
-    go_hints::add(&mut document.components.get_or_insert_default().schemas, &operations);
+    let schemas = &mut document.components.get_or_insert_default().schemas;
+    go_hints::add(schemas, &operations);
+    for name in IN_REQUESTS_AND_ANSWERS {
+        if let Some(RefOr::T(Schema::Object(object))) = schemas.get_mut(name) {
+            object.additional_properties = None;
+        }
+    }
     if !base.is_empty() {
         document.servers = Some(vec![Server::new(base)]);
     }

@@ -157,7 +157,7 @@ impl ForIds {
             account::identify(sender.shared());
             let answer = match next_of {
                 Some(namespace) => ids::next::answer(api, &sender, &namespace, headers).await,
-                None => match read_json(api, &headers, Body::new(body)).await {
+                None => match read_json(api, &Method::POST, &headers, Body::new(body)).await {
                     Ok(wanted) => ids::answer(api, &sender, wanted, headers).await,
                     Err(problem) => Err(problem),
                 },

@@ -39,7 +39,7 @@ macro_rules! problems {
 
 problems! {
     /// The body isn't valid JSON for this operation. It may be cut short, or not be UTF-8.
-    MalformedBody: "malformed-body", BAD_REQUEST, "The body is not valid JSON";
+    MalformedBody: "malformed-body", BAD_REQUEST, "The body can't be read";
     /// A query parameter is unknown, repeated, or has an invalid value.
     InvalidQuery: "invalid-query", BAD_REQUEST, "A query parameter is invalid";
     /// `Idempotency-Key` must have 1 to 255 printable ASCII characters and appear only once.

@@ -13,6 +13,7 @@ const INCREMENT_EXISTING_SCRIPT: &str = "localexists=redis.call('EXISTS',KEYS[1]
     if(exists==1)thenreturnredis.call('INCRBY',KEYS[1],ARGV[1])elsereturnfalseend";
 /// How many bytes of an unknown command's name an error shows.
 const MAX_SHOWN: usize = 64;
+const EXPIRY_OPTIONS: [&str; 4] = ["EX", "PX", "EXAT", "PXAT"];
 
 type Words<'a> = &'a [&'a [u8]];
 
@@ -69,7 +70,7 @@ impl<'a> Command<'a> {
     /// Parses a command. `Err`, as for an unknown command, aborts an open transaction. As in Redis, an invalid argument
     /// value fails only its own command, so it gives `Ok` with an error reply.
     pub(super) fn read(name: &[u8], arguments: Words<'a>) -> Result<Self, Answer> {
-        let mut buffer = [0; 8];
+        let mut buffer = [0; 16];
         let known = uppercase(name, &mut buffer);
         Ok(match (known, arguments) {
             ("INCR", &[key]) => Self::OnKeys(OnKeys::Increment(Increment { key, count: 1, form: Form::Number })),
@@ -101,6 +102,8 @@ impl<'a> Command<'a> {
             ("INFO", _) => Self::Answered(info()),
             ("CLIENT", &[what, field, value]) if is(what, "SETINFO") && is(field, "LIB-NAME") => Self::Library(value),
             ("CLIENT", [what, ..]) if is(what, "SETNAME") || is(what, "SETINFO") => Self::Answered(Answer::OK),
+            // No command reads a counter, so a client has nothing to cache, and there is nothing to track.
+            ("CLIENT", [what, _, ..]) if is(what, "TRACKING") => Self::Answered(Answer::OK),
             ("SELECT", [b"0"]) => Self::Answered(Answer::OK),
             ("SELECT", _) => return Err(error("Stint has only database 0; use namespaces to keep IDs apart")),
             ("QUIT", _) => Self::Quit,
@@ -156,7 +159,7 @@ fn are_valid_with_nx(options: Words<'_>) -> bool {
     match others[..] {
         [] => true,
         [option] => is(option, "KEEPTTL"),
-        [unit, time] => ["EX", "PX", "EXAT", "PXAT"].iter().any(|known| is(unit, known)) && number(time) > Some(0),
+        [unit, time] => EXPIRY_OPTIONS.iter().any(|known| is(unit, known)) && number(time) > Some(0),
         _ => false,
     }
 }
@@ -172,6 +175,9 @@ fn info() -> Answer {
 /// The error for an unsupported command. Clients look for Redis' words "unknown command" to skip optional commands.
 fn refusal(known: &str, name: &[u8], arguments: Words<'_>) -> Answer {
     const ONLY_IDS: &str = "this is Stint, which only issues IDs, with INCR and INCRBY";
+    const NO_CHANGE: &str = "this could repeat IDs; to continue at a higher ID, raise the namespace's floor over HTTP";
+    const NO_EXPIRY: &str = "keys never expire here, because their IDs would repeat; remove this call, or use periodic \
+                             IDs for numbers that start again";
     let shown = |word: &[u8]| word[..word.len().min(MAX_SHOWN)].escape_ascii().to_string();
     error(match (known, arguments) {
         ("CLIENT", [what, ..]) => format!("unknown command '{} {}': {ONLY_IDS}", shown(name), shown(what)),
@@ -180,8 +186,18 @@ fn refusal(known: &str, name: &[u8], arguments: Words<'_>) -> Answer {
             | "CLIENT",
             _,
         ) => format!("wrong number of arguments for '{}' command", known.to_ascii_lowercase()),
-        ("SET" | "GETSET" | "DECR" | "DECRBY" | "DEL" | "EXPIRE" | "FLUSHDB" | "FLUSHALL", _) => {
-            "this could repeat IDs; to continue at a higher ID, raise the namespace's floor over HTTP".to_owned()
+        ("SET", [_, _, options @ ..]) if EXPIRY_OPTIONS.iter().any(|unit| has(options, unit)) => {
+            format!("{NO_CHANGE}. As for the expiry: {NO_EXPIRY}")
+        }
+        ("SET" | "GETSET" | "DECR" | "DECRBY" | "DEL" | "FLUSHDB" | "FLUSHALL", _) => NO_CHANGE.to_owned(),
+        (
+            "EXPIRE" | "PEXPIRE" | "EXPIREAT" | "PEXPIREAT" | "SETEX" | "PSETEX" | "GETEX" | "PERSIST" | "TTL" | "PTTL"
+            | "EXPIRETIME" | "PEXPIRETIME",
+            _,
+        ) => NO_EXPIRY.to_owned(),
+        // After the words "unknown command", Redisson repeats a script without end.
+        ("EVAL" | "EVALSHA" | "EVAL_RO" | "EVALSHA_RO" | "FCALL" | "FCALL_RO" | "SCRIPT", _) => {
+            format!("scripts don't run here: {ONLY_IDS}. If this one sets an expiry: {NO_EXPIRY}")
         }
         ("GET" | "MGET" | "WATCH", _) => {
             format!("unknown command '{}': IDs computed from a counter's value could repeat; use INCR", shown(name))

@@ -42,6 +42,8 @@ pub enum Target {
     },
     /// The data directory of a stopped `dev` node.
     DataDir(PathBuf),
+    /// No server is named, and the default one may be the wrong one. See [`ClientEnvironment::has_servers`].
+    Unclear,
 }
 
 /// `stint keys …`
@@ -127,6 +129,9 @@ impl ClientArgs {
             return Target::DataDir(dir.clone());
         }
         let url = self.server.clone().or_else(|| environment.server.clone());
+        if url.is_none() && environment.has_servers {
+            return Target::Unclear;
+        }
         Target::Server {
             url: url.unwrap_or_else(|| WebUrl::of_listener(DEFAULT_SERVER.into())),
             key: self.key.clone().or_else(|| environment.key.clone()),

@@ -91,7 +91,8 @@ fn the_allocators_are_asked_unless_a_server_is_named() {
         command.group().named_server(environment).is_some()
     };
     let nothing = ClientEnvironment::default();
-    let server = ClientEnvironment { server: Some("https://env.test".parse().unwrap()), key: None, from_key: None };
+    let server =
+        ClientEnvironment { server: Some("https://env.test".parse().unwrap()), ..ClientEnvironment::default() };
     assert!(!named("stint cluster status", &nothing));
     assert!(named("stint cluster status", &server));
     assert!(named("stint cluster status --server http://a", &nothing));
@@ -186,7 +187,7 @@ fn a_client_takes_flags_then_environment_then_the_default() {
     let environment = ClientEnvironment {
         server: Some("https://env.test".parse().unwrap()),
         key: Some(Secret::new("env-key")),
-        from_key: None,
+        ..ClientEnvironment::default()
     };
     let target = |line: &str, environment: &ClientEnvironment| {
         let Command::Links(LinksCommand::Export(args)) = command(line) else { panic!("{line} is no export") };
@@ -195,6 +196,7 @@ fn a_client_takes_flags_then_environment_then_the_default() {
                 format!("{url} {}", key.as_ref().map_or("none", Secret::expose))
             }
             Target::DataDir(dir) => dir.display().to_string(),
+            Target::Unclear => "unclear".to_owned(),
         }
     };
     let nothing = ClientEnvironment::default();

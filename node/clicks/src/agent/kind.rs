@@ -79,7 +79,7 @@ const MONITORS: [&str; 14] = [
 /// Signs of a contact URL in a `User-Agent`. Crawlers and monitors include one, or a mail address. Browsers don't.
 const URLS: [&str; 2] = ["http:", "https:"];
 /// Libraries that name their home page, or call themselves compatible, as bots do.
-const LIBRARIES_LIKE_BOTS: [&str; 3] = ["sindresorhus/got", "node-fetch", "WinHttp.WinHttpRequest"];
+const LIBRARIES_LIKE_BOTS: [&str; 4] = ["sindresorhus/got", "node-fetch", "go-resty/", "WinHttp.WinHttpRequest"];
 /// Libraries that also run in apps, where they may name the platform.
 const LIBRARIES: [&str; 18] = [
     "python-requests",

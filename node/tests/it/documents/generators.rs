@@ -125,3 +125,21 @@ fn no_go_type_has_the_name_of_another_or_of_an_operations_response() {
     let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).collect();
     assert!(twice.is_empty(), "{twice:?}");
 }
+
+#[test]
+fn each_object_in_an_answer_may_get_new_fields() {
+    fn check(document: &Value, value: &Value, place: &str, seen: &mut Vec<String>) {
+        assert_ne!(value["additionalProperties"], false, "{place}");
+        if let Some(target) = value["$ref"].as_str().filter(|target| !seen.iter().any(|it| it == target)) {
+            seen.push(target.to_owned());
+            check(document, document.pointer(&target[1..]).unwrap(), target, seen);
+        }
+        let parts = value.as_object().into_iter().flat_map(|fields| fields.values());
+        parts.chain(value.as_array().into_iter().flatten()).for_each(|part| check(document, part, place, seen));
+    }
+    let (document, mut seen): (Value, _) = (serde_json::from_str(&stint_api::http::document()).unwrap(), Vec::new());
+    for (path, operations) in document["paths"].as_object().unwrap() {
+        operations.as_object().unwrap().values().for_each(|it| check(&document, &it["responses"], path, &mut seen));
+    }
+    assert!(seen.len() > 30, "{seen:?}");
+}

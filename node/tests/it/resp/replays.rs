@@ -1,5 +1,5 @@
-//! Clients that can't be installed from Debian or PyPI: the commands that their source sends, and what it needs in the
-//! answers. `docs/ids/redis-protocol.md` names the versions.
+//! Clients that can't be installed from Debian or PyPI: the commands that they were seen to send, or that their source
+//! sends, and what they need in the answers. `docs/ids/redis-protocol.md` names the versions.
 
 use serde_json::json;
 
@@ -98,9 +98,11 @@ async fn redisson_and_go_redis_connect_and_increment() {
         ("CLIENT SETNAME shop", "+OK"),
         ("PING", "+PONG"),
         // Redisson runs a script with two keys, and takes the error `CROSSSLOT` as the sign of a cluster.
-        ("EVAL script 2 test1 test2", IGNORED),
+        ("EVAL script 2 test1 test2", "-ERR scripts"),
         ("INCR orders", ":1"),
         ("INCRBY orders 5", ":6"),
+        // Its `expire`, which it would repeat without end after "unknown command".
+        ("EVALSHA 3fd750e0b43af99dbd223e5523718f18cded3664 1 orders 86400000", "-ERR scripts don't run here"),
     ];
     replay(&stint, &redisson).await;
     let go_redis = [
@@ -114,6 +116,48 @@ async fn redisson_and_go_redis_connect_and_increment() {
         ("exec", "*1 :9"),
     ];
     replay(&stint, &go_redis).await;
+}
+
+#[tokio::test]
+async fn rueidis_glide_bun_and_iovalkey_start() {
+    let stint = start(&[]).await;
+    let hello = ("HELLO 3 AUTH default KEY", HELLO_3);
+    let rueidis = [
+        hello,
+        ("CLIENT TRACKING ON OPTIN", "+OK"),
+        ("CLIENT SETINFO LIB-NAME rueidis", "+OK"),
+        ("CLIENT SETINFO LIB-VER 1.0.80", "+OK"),
+        // The word "cluster" tells it that this is no cluster.
+        ("CLUSTER SLOTS", "-ERR unknown command 'CLUSTER'"),
+        ("INCR orders", ":1"),
+    ];
+    replay(&stint, &rueidis).await;
+    let library = [("CLIENT SETINFO LIB-NAME GlideJS", "+OK"), ("CLIENT SETINFO LIB-VER unknown", "+OK")];
+    replay(&stint, &[hello, library[0], library[1], ("INFO REPLICATION", "$"), ("INCR orders", ":2")]).await;
+    replay(&stint, &[hello, ("NEXTID orders", "$1 3")]).await;
+    replay(&stint, &[("auth KEY", "+OK"), ("info", "$"), ("incr orders", ":4")]).await;
+}
+
+#[tokio::test]
+async fn each_command_of_an_expiry_says_what_to_do() {
+    let stint = start(&[]).await;
+    for command in [
+        "EXPIRE orders 60",
+        "pexpire orders 60",
+        "EXPIREAT orders 9",
+        "PEXPIREAT orders 9",
+        "TTL orders",
+        "PTTL orders",
+    ] {
+        let answer = replay(&stint, &[("AUTH KEY", "+OK")]).await.ask(command).await;
+        assert!(
+            answer.starts_with("-ERR keys never expire") && answer.contains("remove this call, or use periodic"),
+            "{answer}"
+        );
+    }
+    // Django adds an expiry to each `SET`, so both kinds of advice may apply.
+    let answer = replay(&stint, &[("AUTH KEY", "+OK")]).await.ask("SET orders 0 EX 60").await;
+    assert!(answer.starts_with("-ERR this could repeat IDs") && answer.contains("or use periodic"), "{answer}");
 }
 
 #[tokio::test]

@@ -1,23 +1,20 @@
-//! Reads the body of a request within the limits on size, time and memory, and parses it as JSON.
+//! Reads the body of a request within the limits on size, time and memory.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, Method, header};
 use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;
-use serde::de::value::MapDeserializer;
-use serde_json::Value;
 use stint_tasks::shares::Busy;
 
+use super::json::{parse_object, parse_posted};
 use crate::http::account::{charge_body, set_waiting_since, weight};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
 
-/// How many characters of a parser's message are returned. The message may quote the request.
-const LONGEST_DETAIL: usize = 300;
 /// How long a browser may take to send a file.
 const UPLOAD_TIME: Duration = Duration::from_mins(2);
 
@@ -33,14 +30,21 @@ where
 
     async fn from_request(request: Request, api: &Arc<A>) -> Result<Self, Problem> {
         let (head, body) = request.into_parts();
-        read_json(A::as_ref(api), &head.headers, body).await.map(Self)
+        read_json(A::as_ref(api), &head.method, &head.headers, body).await.map(Self)
     }
 }
 
-/// Reads and parses the JSON body of a request with these headers.
-pub async fn read_json<T: DeserializeOwned>(api: &IdApi, headers: &HeaderMap, body: Body) -> Result<T, Problem> {
+/// Reads and parses the JSON body of a request with this method and these headers.
+pub async fn read_json<T: DeserializeOwned>(
+    api: &IdApi,
+    method: &Method,
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<T, Problem> {
     check_content_type(headers)?;
-    parse_object(&read_body(api, body, api.settings.max_body_size).await?)
+    let bytes = read_body(api, body, api.settings.max_body_size).await?;
+    // A client that sends `null` for all unset fields would erase passwords and quotas with `PATCH` or `PUT`.
+    if method == Method::POST { parse_posted(&bytes) } else { parse_object(&bytes) }
 }
 
 /// Reads a whole body of at most `limit` bytes, within the time and memory limits.
@@ -92,64 +96,6 @@ async fn collect(api: &IdApi, body: &mut Body, limit: usize) -> Result<Vec<u8>, 
     Ok(whole?)
 }
 
-/// Parses a JSON object.
-pub fn parse_object<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
-    let text = std::str::from_utf8(bytes).map_err(|error| {
-        let at = error.valid_up_to();
-        Problem::new(ProblemKind::MalformedBody, format!("the body is not valid UTF-8 at byte {at}"))
-    })?;
-    check_object(text)?;
-    parse_json(text).or_else(|problem| {
-        // JSON Schema counts `60.0` as an integer, and many languages write the result of a calculation like this.
-        if problem.detail().starts_with("invalid type: floating point") {
-            return parse_json(&with_integers(text));
-        }
-        Err(problem)
-    })
-}
-
-/// Rewrites whole floats in JSON as integers (`60.0` becomes `60`), unless they are so large that they may have been
-/// rounded. All other text stays, so that the parser still sees repeated fields.
-fn with_integers(mut json: &str) -> String {
-    let mut result = String::with_capacity(json.len());
-    while let Some(start) = json.find(|first: char| matches!(first, '"' | '-' | '0'..='9')) {
-        let (before, rest) = json.split_at(start);
-        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Value>();
-        let Some(Ok(value)) = values.next() else { break };
-        let (written, after) = rest.split_at(values.byte_offset());
-        result.push_str(before);
-        match whole_number(&value) {
-            Some(whole) => result.push_str(&whole.to_string()),
-            None => result.push_str(written),
-        }
-        json = after;
-    }
-    result + json
-}
-
-fn whole_number(value: &Value) -> Option<i64> {
-    value.as_f64()?.to_string().parse().ok().filter(|whole: &i64| whole.unsigned_abs() < 10_u64.pow(14))
-}
-
-/// Reads fields that are parsed already, with the same rules and errors as [`parse_object`].
-pub fn parse_fields<'a, T: DeserializeOwned>(fields: impl Iterator<Item = (&'a str, &'a Value)>) -> Result<T, Problem> {
-    fn normal(value: &Value) -> Value {
-        match value {
-            Value::Object(fields) => fields.iter().map(|(name, value)| (name, normal(value))).collect(),
-            value => whole_number(value).map_or_else(|| value.clone(), Value::from),
-        }
-    }
-    let fields = MapDeserializer::new(fields.map(|(name, value)| (name, normal(value))));
-    serde_path_to_error::deserialize(fields).map_err(refuse_json)
-}
-
-fn parse_json<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
-    let mut reader = serde_json::Deserializer::from_str(text);
-    let value = serde_path_to_error::deserialize(&mut reader).map_err(refuse_json)?;
-    reader.end().map_err(|error| Problem::new(ProblemKind::MalformedBody, error.to_string()))?;
-    Ok(value)
-}
-
 fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
     match content_type(headers).as_deref() {
         Some("application/json" | "application/merge-patch+json") => Ok(()),
@@ -170,32 +116,4 @@ pub fn wrong_content_type(found: Option<&str>, wanted: &str) -> Problem {
         None => format!("the header Content-Type is missing; send {wanted}"),
     };
     Problem::new(ProblemKind::UnsupportedMediaType, detail)
-}
-
-/// Rejects everything except an object. (A derived deserializer would also accept a list of the object's values.)
-fn check_object(text: &str) -> Result<(), Problem> {
-    if text.trim_start().starts_with('{') {
-        return Ok(());
-    }
-    match serde_json::from_str::<serde::de::IgnoredAny>(text) {
-        Ok(_) => Err(Problem::new(ProblemKind::InvalidField, "the body must be a JSON object: {\"name\": value, …}")),
-        Err(error) => Err(Problem::new(ProblemKind::MalformedBody, error.to_string())),
-    }
-}
-
-fn refuse_json(error: serde_path_to_error::Error<serde_json::Error>) -> Problem {
-    let path = error.path().to_string();
-    let inner = error.into_inner();
-    let message = inner.to_string();
-    if !inner.is_data() {
-        return Problem::new(ProblemKind::MalformedBody, message);
-    }
-    // Cut off serde's "at line 1 column 9", because the problem names the field.
-    let detail: String = message.split(" at line ").next().unwrap_or(&message).chars().take(LONGEST_DETAIL).collect();
-    // If a field is missing or repeated, only the message names it, in backquotes.
-    let named = if path == "." { message.split('`').nth(1).map(str::to_owned) } else { Some(path) };
-    match named {
-        Some(field) => Problem::field(ProblemKind::InvalidField, field, detail),
-        None => Problem::new(ProblemKind::InvalidField, detail),
-    }
 }

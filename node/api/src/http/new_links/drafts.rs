@@ -18,7 +18,7 @@ use stint_telemetry::failing::{Purpose, Work};
 use super::refusals::Refusals;
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{parse_fields, parse_object};
+use crate::http::extract::{parse_fields, parse_posted};
 use crate::http::layers::BULK;
 use crate::http::new_links::count;
 use crate::http::state::{Api, RequestId};
@@ -54,7 +54,7 @@ impl LinkDraft {
     /// Waits until there is memory for a row, and parses it.
     pub(crate) async fn parse(api: &Arc<Api>, party: Party, text: &[u8]) -> (Self, Share) {
         let memory = api.capacity.bulk_rows.take(party, account::weight(text).max(LEAST_WEIGHT)).await;
-        (Self::new(api, parse_object(text)), memory)
+        (Self::new(api, parse_posted(text)), memory)
     }
 }
 

@@ -16,7 +16,9 @@ pub(super) enum Shape {
 pub(super) enum RowError {
     #[error("a row is larger than {0} bytes; it and those after it were not read")]
     TooLarge(usize),
-    #[error("the body is not a JSON array of objects, such as [{{\"url\": \"https://example.com/\"}}]")]
+    #[error(
+        "the body is not a JSON array of objects, such as [{{\"url\": \"https://example.com/\"}}]; no further rows were read"
+    )]
     NotAnArray,
     #[error("the body ended before it was complete")]
     CutShort,

@@ -1,0 +1,640 @@
+// Generated from stint-ids.mjs by idgen/clients/commonjs. Don't edit it.
+'use strict';
+/**
+ * Unique IDs from a namespace of Stint. The client reserves ranges of IDs and counts through them.
+ *
+ *     const orders = new Ids(['http://node-1:8080', 'http://node-2:8080'], key, 'orders');
+ *     await orders.next();       // 4711
+ *     await orders.text('ord');  // 'ord_00000000004k8'
+ *
+ * Install the package `stint-ids`, or copy this file into your project. It needs Node.js 18 or later, and no packages.
+ */
+
+const { X509Certificate, randomUUID } = require('node:crypto');
+const { readFileSync } = require('node:fs');
+const { Agent, request } = require('node:https');
+const { createSecureContext } = require('node:tls');
+
+const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
+// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
+const REFUSALS = 16;
+// A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
+const TOO_FEW_LEFT = ['ids-exhausted', 'namespace-paused', 'period-full', 'quota-reached'];
+// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+const MAX_COUNT = 100_000;
+const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
+// The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
+const SLOTS = 16;
+// Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
+const RESERVED_SLOTS = 4;
+const MAX_IDLE = 4_000; // milliseconds for which a connection is reused; some proxies close theirs after 5 s
+const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
+const MISDIRECTED = 'the answer is for another namespace: check the proxy';
+const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
+const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
+
+let closingHeaders = { Connection: 'close' }; // none if `fetch` refuses this one
+
+/** Stint refused to issue IDs, and will refuse again until somebody fixes the cause. */
+class Refused extends Error {
+  name = 'Refused';
+
+  /**
+   * @param {number} status the HTTP status
+   * @param {string} type the cause, such as `quota-reached` or `unauthorized`
+   * @param {string} detail what to do, for people
+   */
+  constructor(status, type, detail) {
+    super(`${status} ${type}: ${detail}`);
+    this.status = status;
+    this.type = type;
+  }
+}
+
+/** No reserved IDs are left, and no server issued new ones in time. Try again later. */
+class Unavailable extends Error {
+  name = 'Unavailable';
+}
+
+/** What all namespaces of a client know about a server. */
+class Server {
+  requests = { false: 0, true: 0 }; // in progress, by whether their namespace has received ranges
+  // When the newest request began that got IDs, that got any answer, and that got none.
+  issued = 0;
+  answered = 0;
+  unanswered = 0;
+  hasFailed = false; // since it last issued IDs
+
+  /**
+   * @param {string} url
+   * @param {import('node:tls').SecureContext} [secureContext] has the authorities of `caFile`
+   */
+  constructor(url, secureContext) {
+    this.url = new URL(`${url.trim().replace(/\/+$/, '')}/api/v1/ids`);
+    if (secureContext && this.url.protocol === 'https:') {
+      this.agent = new Agent({ secureContext, keepAlive: true, timeout: MAX_IDLE });
+    }
+  }
+
+  /** A server that has half of the slots may have just frozen, so the other half goes elsewhere. */
+  get isBusy() {
+    return this.requests.false + this.requests.true >= SLOTS / 2;
+  }
+
+  /** If a later request was answered, then only one namespace was slow. */
+  get isSilent() {
+    return this.unanswered > this.answered;
+  }
+
+  /**
+   * @param {boolean} hasRanges
+   * @param {number} began
+   * @param {boolean} isAnswered
+   * @param {boolean} hasIds
+   */
+  record(hasRanges, began, isAnswered, hasIds) {
+    this.requests[hasRanges] -= 1;
+    if (isAnswered) this.answered = Math.max(this.answered, began);
+    else this.unanswered = Math.max(this.unanswered, began);
+    if (hasIds) this.hasFailed = false;
+    if (hasIds) this.issued = Math.max(this.issued, began);
+  }
+
+  /** Closes the idle connections. Those of `fetch` can only end with their next request. */
+  disconnect() {
+    this.hasFailed = true;
+    for (const socket of Object.values(this.agent?.freeSockets ?? {}).flat()) socket.destroy();
+  }
+}
+
+/** A fair semaphore. */
+class Slots {
+  #free;
+  /** @type {(() => void)[]} */
+  #queue = [];
+
+  /** @param {number} count */
+  constructor(count) {
+    this.#free = count;
+  }
+
+  async acquire() {
+    if (this.#free > 0) this.#free -= 1;
+    else await new Promise((grant) => this.#queue.push(grant));
+  }
+
+  release() {
+    if (this.#queue.length > 0) this.#queue.shift()();
+    else this.#free += 1;
+  }
+}
+
+/** What all namespaces of a client share: the servers, and the slots for requests. */
+class Cluster {
+  /** @type {Server[]} in random order */
+  servers = [];
+  slots = new Slots(SLOTS);
+  unreservedSlots = new Slots(SLOTS - RESERVED_SLOTS); // A namespace without ranges first needs one of these.
+
+  /**
+   * @param {string | readonly string[]} urls
+   * @param {string} [caFile]
+   */
+  constructor(urls, caFile) {
+    const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
+    for (const url of [urls].flat()) {
+      this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, context));
+    }
+    if (this.servers.length === 0) throw new TypeError('there must be at least one server');
+  }
+
+  /**
+   * Returns the best server that is due for a namespace. Its `record` must follow.
+   *
+   * @param {Map<Server, number>} due
+   * @param {boolean} hasRanges
+   * @returns {Server | undefined}
+   */
+  choose(due, hasRanges) {
+    const now = performance.now();
+    const anyAnswers = this.servers.some((server) => !server.isSilent);
+    for (const [server, time] of due) {
+      // One request of each kind finds out whether a silent server is back. More could fill all slots.
+      if (anyAnswers && server.isSilent && server.requests[hasRanges] > 0) due.set(server, Math.max(time, now + 100));
+    }
+    const order = (a, b) =>
+      due.get(a) - due.get(b) || a.isSilent - b.isSilent || a.isBusy - b.isBusy || b.issued - a.issued;
+    const [best] = [...this.servers].sort(order);
+    if (due.get(best) > now) return undefined;
+    best.requests[hasRanges] += 1;
+    return best;
+  }
+}
+
+/**
+ * Issues the IDs of one namespace.
+ *
+ * @template {boolean} [Big=false] the option `bigint`
+ */
+class Ids {
+  #key;
+  #headers;
+  #cluster;
+  #namespace;
+  #options;
+  #maxAge;
+  #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
+  #calls = new Set(); // { id, sendBy } of each call that waits, the oldest first
+  #isOnDemand; // by choice, or once Stint has said that these IDs can't be reserved
+  #hasRanges = false; // whether it has ever received any
+  #maxCount = MAX_COUNT;
+  #left = 0;
+  #size = 10; // of the last request
+  #used = 0;
+  #usedSince = performance.now();
+  #isRefilling = false;
+  #isWanted = false; // whether a call has found few IDs left, since the refill's last failure
+  #resume; // continues a refill that waits for the next call
+  #isClosed = false;
+  #refusal;
+  #refusedUntil = 0;
+  #failures = new Map(); // the last one of each server, since IDs last arrived
+  #due; // when this namespace may ask each server again
+  #slotUses = 0; // the attempts with the current slot; 0 without a slot
+  #waiting = new Set();
+
+  /**
+   * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
+   * @param {string} key the API key
+   * @param {string} namespace
+   * @param {object} [options] All times are in milliseconds.
+   * @param {number} [options.reserve] how long the reserved IDs should last at the current rate
+   * @param {number} [options.timeout] how long one request to a server may take
+   * @param {number} [options.patience] how long `next` waits if no IDs are left
+   * @param {Big} [options.bigint] whether `next` returns a BigInt
+   * @param {string} [options.caFile] a PEM file with the certificate authorities to trust, instead of the usual ones
+   * @param {boolean} [options.onDemand] whether each call waits for a request, so that ordered IDs come in order
+   */
+  constructor(servers, key, namespace, options = {}) {
+    const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile, onDemand = false } = options;
+    this.#isOnDemand = onDemand;
+    this.#cluster = options[CLUSTER] ?? new Cluster(servers, caFile);
+    this.#due = new Map(this.#cluster.servers.map((server) => [server, 0]));
+    this.#key = `${key}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
+    if (/[^ -~]/.test(this.#key)) {
+      this.#refusal = [401, 'unauthorized', INVALID_KEY];
+      this.#refusedUntil = Infinity;
+    }
+    this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json' };
+    this.#namespace = namespace;
+    // Snowflake IDs contain the time of their reservation, so old ones are dropped.
+    this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
+    this.#options = { reserve, timeout, patience, bigint };
+  }
+
+  /**
+   * Returns an ID that nobody else gets. Throws `Refused` or `Unavailable`.
+   *
+   * @returns {Promise<Big extends true ? bigint : number>}
+   */
+  async next() {
+    const id = this.#take() ?? (await this.#wait());
+    if (this.#options.bigint) return BigInt(id);
+    if (id <= Number.MAX_SAFE_INTEGER) return Number(id);
+    throw new RangeError(`${id} is too large for a number: set \`bigint\`, or use a namespace with \`int53\``);
+  }
+
+  /**
+   * Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case.
+   *
+   * @param {string} prefix
+   * @returns {Promise<string>}
+   */
+  async text(prefix) {
+    const digits = BigInt(this.#take() ?? (await this.#wait())).toString(32).padStart(13, '0');
+    return `${prefix}_${digits.replace(/./g, (digit) => DIGITS[parseInt(digit, 32)])}`;
+  }
+
+  /** Drops the reserved IDs and ends all waiting calls. */
+  close() {
+    this.#isClosed = true;
+    this.#ranges = [];
+    for (const server of this.#cluster.servers) server.disconnect();
+    this.#wake();
+  }
+
+  /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
+  #take() {
+    const isAging = this.#maxAge !== Infinity && this.#dropExpired();
+    if (this.#ranges.length === 0) return undefined;
+    const range = this.#ranges[this.#ranges.length - 1];
+    const id = range.next;
+    range.next += range.step;
+    range.left -= 1;
+    if (range.left === 0) this.#ranges.pop();
+    this.#left -= 1;
+    this.#used += 1;
+    if (!this.#isWanted && (this.#left <= this.#size / 2 || isAging)) {
+      this.#refill();
+      this.#isWanted = this.#isRefilling;
+    }
+    return id;
+  }
+
+  /** Drops the IDs that have expired, and returns whether even the newest have reached half of their age. */
+  #dropExpired() {
+    const now = performance.now();
+    while (this.#ranges.at(-1)?.expires <= now) this.#left -= this.#ranges.pop().left;
+    return this.#ranges[0]?.expires - now < this.#maxAge / 2;
+  }
+
+  /** Waits for an ID. If IDs can't be reserved, a request that begins after this call brings it. */
+  async #wait() {
+    let now = performance.now();
+    const deadline = now + this.#options.patience;
+    // A number that is requested after `sendBy` would probably arrive after the call has given up, and be lost.
+    const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience };
+    this.#calls.add(call);
+    try {
+      while (call.id === undefined) {
+        if (this.#isClosed) throw new Error('the client is closed');
+        if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
+        if (now >= deadline) {
+          const failures = [...this.#failures.values()].join('; ') || 'no server has answered yet';
+          throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
+        }
+        this.#refill();
+        await this.#change(deadline - now);
+        now = performance.now();
+        call.id ??= this.#take();
+      }
+      return call.id;
+    } finally {
+      this.#calls.delete(call);
+    }
+  }
+
+  /** Requests more IDs in the background, unless a request is in progress or was just refused. */
+  #refill() {
+    this.#resume?.();
+    const now = performance.now();
+    if (this.#isRefilling || now < this.#refusedUntil) return;
+    // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
+    const enough = (this.#used / Math.max(now - this.#usedSince, 1)) * this.#options.reserve;
+    const count = Math.floor(Math.min(Math.max(enough, 100), this.#maxCount, this.#size * 10));
+    this.#isRefilling = true;
+    this.#used = 0;
+    this.#usedSince = now;
+    this.#request(count);
+  }
+
+  /** Asks the servers until one issues IDs or all refuse. */
+  async #request(count) {
+    const refusals = new Map([...this.#due.keys()].map((server) => [server, 0])); // in a row
+    const needed = this.#refusal ? 1 : Math.ceil(REFUSALS / refusals.size); // Confirming a refusal takes fewer.
+    let pause = 20;
+    // Failures of earlier refills count only while their pause lasts.
+    for (const [server, due] of this.#due) if (due <= performance.now()) this.#due.set(server, 0);
+    while (true) {
+      await this.#waitForSlot();
+      if (this.#isClosed) return this.#releaseSlot();
+      const began = performance.now();
+      const calls = this.#isOnDemand ? [...this.#calls].filter((call) => began < call.sendBy).slice(0, count) : [];
+      const asked = this.#isOnDemand ? calls.length : count;
+      if (asked === 0) {
+        if (this.#calls.size === 0) return this.#finish([], undefined, count); // All calls have given up.
+        // They are about to, but new ones may come.
+        for (const [server, due] of this.#due) this.#due.set(server, Math.max(due, began + 20));
+        continue;
+      }
+      if (this.#calls.size === 0 && !this.#isWanted) {
+        await this.#waitForCall();
+        continue;
+      }
+      const hasRanges = this.#hasRanges;
+      const server = this.#cluster.choose(this.#due, hasRanges);
+      if (!server) continue;
+      let ranges = [];
+      let retryAfter = 0;
+      let status;
+      let refusal;
+      try {
+        const answer = await this.#post(server, asked);
+        status = answer.status;
+        const body = status === 200 && !this.#isMisdirected(answer.body) ? answer.body : {};
+        ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
+        if (ranges.length > 0) {
+          this.#failures.clear();
+          for (const [place, call] of calls.entries()) {
+            call.id = ranges[place].next;
+            this.#calls.delete(call);
+          }
+          return this.#finish(this.#isOnDemand ? [] : ranges, undefined, count);
+        }
+        const problem = this.#problem(status, answer.body);
+        if (status === 409 && problem[1] === 'ids-not-reservable' && !this.#isOnDemand) {
+          this.#isOnDemand = true;
+          continue;
+        }
+        if (status === 409 && TOO_FEW_LEFT.includes(problem[1]) && asked > 1) {
+          count = Math.floor(asked / 2); // Fewer IDs may be left.
+          continue;
+        }
+        if (status >= 300 && status < 500 && ![408, 425, 429].includes(status)) refusal = problem;
+        this.#failures.set(server, `${server.url} answered ${status} ${problem[1]}: ${problem[2]}`);
+        retryAfter = answer.retryAfter;
+      } catch (error) {
+        // Whatever it is, another server may work.
+        this.#failures.set(server, `${server.url} failed: ${this.#withoutKey(`${error.cause ?? error}`)}`);
+      } finally {
+        server.record(hasRanges, began, status !== undefined, ranges.length > 0);
+      }
+      server.disconnect(); // A load balancer can then choose another node.
+      this.#isWanted = false;
+      // Stint may answer 429 to a key that it has often refused.
+      if (status !== 429) refusals.set(server, refusal ? refusals.get(server) + 1 : 0);
+      this.#due.set(server, performance.now());
+      if (Math.min(...refusals.values()) >= needed) return this.#finish([], refusal, count);
+      if (!refusal || refusals.get(server) > needed) {
+        this.#due.set(server, performance.now() + Math.max(retryAfter, pause * (0.5 + Math.random() / 2)));
+        pause = Math.min(pause * 2, 1_000);
+      }
+    }
+  }
+
+  /** Each request keeps the process running, so a script would never end if a refill went on without calls. */
+  #waitForCall() {
+    this.#releaseSlot();
+    return new Promise((resolve) => {
+      this.#resume = resolve;
+    });
+  }
+
+  /** Waits until a server is due and this namespace has a slot. */
+  async #waitForSlot() {
+    const due = Math.min(...this.#due.values());
+    // A slot lasts for one round of the servers, so that a failover doesn't queue again.
+    if (performance.now() < due || this.#slotUses > this.#due.size) this.#releaseSlot();
+    while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
+    if (this.#slotUses === 0) {
+      if (!this.#hasRanges) await this.#cluster.unreservedSlots.acquire();
+      await this.#cluster.slots.acquire();
+    }
+    this.#slotUses += 1;
+  }
+
+  #releaseSlot() {
+    if (this.#slotUses === 0) return;
+    this.#cluster.slots.release();
+    if (!this.#hasRanges) this.#cluster.unreservedSlots.release();
+    this.#slotUses = 0;
+  }
+
+  #isMisdirected(body) {
+    return (body?.namespace ?? `${this.#namespace}`) !== `${this.#namespace}`;
+  }
+
+  /** Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key. */
+  #problem(status, body) {
+    if (status === 200 && this.#isMisdirected(body)) return [status, '', MISDIRECTED];
+    if (status < 300 || typeof body?.type !== 'string') return [status, '', FOREIGN];
+    return [status, body.type.split('/').pop(), this.#withoutKey(`${body.detail ?? ''}`)];
+  }
+
+  #withoutKey(text) {
+    return this.#key ? text.replaceAll(this.#key, '***') : text;
+  }
+
+  #finish(ranges, refusal, count) {
+    this.#releaseSlot();
+    // Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
+    if (ranges.some(({ next }, place) => place > 0 && next < ranges[place - 1].next)) {
+      const highest = ranges.reduce((most, { next }) => Math.max(most, Number(next)), 0);
+      this.#maxCount = Math.min(Math.max(highest / 1_000, 100), MAX_COUNT);
+    }
+    if (!this.#isClosed) this.#ranges = ranges.reverse().concat(this.#ranges);
+    for (const { left } of ranges) this.#left += left;
+    this.#hasRanges ||= ranges.length > 0;
+    this.#refusal = refusal;
+    this.#refusedUntil = refusal ? performance.now() + 1_000 : 0;
+    this.#size = count;
+    this.#isRefilling = false;
+    this.#isWanted = false;
+    this.#wake();
+  }
+
+  async #post(server, count) {
+    // Programs may have given `fetch` a proxy or authorities, so it stays the default.
+    const send = server.agent ? fetchWith(server.agent) : fetch;
+    const isReused = server.agent || (server.url.protocol === 'https:' && !server.hasFailed);
+    const post = () =>
+      send(server.url, {
+        method: 'POST',
+        // Next.js answers a request from its cache if it looks like an earlier one, even a POST with `no-store`.
+        headers: { ...this.#headers, ...(isReused ? {} : closingHeaders), 'X-Request-Id': randomUUID() },
+        next: { internal: true }, // Otherwise Next.js keeps a file for each request.
+        body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
+        redirect: 'manual',
+        signal: AbortSignal.timeout(this.#options.timeout),
+      });
+    const answer = await post().catch((error) => {
+      // Node.js 18.12 refuses this header before it sends anything, and 18.15 accepts it.
+      if (error.cause?.message !== 'invalid connection header') throw error;
+      closingHeaders = {};
+      return post();
+    });
+    const text = await readText(answer.body ?? []);
+    let body;
+    try {
+      // As JSON numbers, large IDs would lose digits.
+      body = JSON.parse(text.replace(/"(start|end|step)"\s*:\s*(\d+)/g, '"$1":"$2"'));
+    } catch {
+      body = {}; // the answer of a proxy
+    }
+    // Maintenance pages often say an hour, but end earlier.
+    const retryAfter = Math.min(Number(answer.headers.get('Retry-After')) || 0, 60) * 1_000;
+    return { status: answer.status, retryAfter, body };
+  }
+
+  /** Waits until something changes, at most `ms`. In the background, this doesn't keep the process running. */
+  #change(ms, isBackground = false) {
+    return new Promise((resolve) => {
+      const done = () => {
+        clearTimeout(timer);
+        this.#waiting.delete(done);
+        resolve();
+      };
+      const timer = setTimeout(done, ms);
+      if (isBackground) timer.unref?.();
+      this.#waiting.add(done);
+    });
+  }
+
+  #wake() {
+    for (const done of this.#waiting) done();
+  }
+}
+
+/**
+ * Issues the IDs of any number of namespaces, such as one for each tenant.
+ *
+ * @template {boolean} [Big=false] the option `bigint`
+ */
+class Client {
+  #create;
+  #byName = new Map();
+  #isClosed = false;
+
+  /**
+   * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
+   * @param {string} key the API key
+   * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string,
+   *   onDemand?: boolean }} [options]
+   */
+  constructor(servers, key, options = {}) {
+    const shared = { ...options, [CLUSTER]: new Cluster(servers, options.caFile) };
+    this.#create = (namespace) => new Ids(servers, key, namespace, shared);
+  }
+
+  /**
+   * Returns an ID of this namespace that nobody else gets. Throws `Refused` or `Unavailable`.
+   *
+   * @param {string} namespace
+   * @returns {Promise<Big extends true ? bigint : number>}
+   */
+  async next(namespace) {
+    return this.#ids(namespace).next();
+  }
+
+  /**
+   * Like `text` of `Ids`, for this namespace.
+   *
+   * @param {string} namespace
+   * @param {string} prefix
+   * @returns {Promise<string>}
+   */
+  async text(namespace, prefix) {
+    return this.#ids(namespace).text(prefix);
+  }
+
+  #ids(namespace) {
+    if (this.#isClosed) throw new Error('the client is closed');
+    if (!this.#byName.has(namespace)) this.#byName.set(namespace, this.#create(namespace));
+    return this.#byName.get(namespace);
+  }
+
+  /** Drops the reserved IDs and ends all waiting calls. */
+  close() {
+    this.#isClosed = true;
+    for (const ids of this.#byName.values()) ids.close();
+  }
+}
+
+/** Returns the certificates in a PEM file. Node.js itself would ignore invalid ones. */
+function readAuthorities(file) {
+  let text;
+  try {
+    text = readFileSync(file, 'utf8');
+  } catch (error) {
+    throw new TypeError(`can't read the certificate authority ${file}: ${error.message}`);
+  }
+  const certificates = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [''];
+  try {
+    return certificates.map((certificate) => new X509Certificate(certificate).toString());
+  } catch {
+    throw new TypeError(`the certificate authority ${file} isn't a PEM file with certificates`);
+  }
+}
+
+/** Returns as much of `fetch` as the client needs. The real one takes a certificate authority only with a package. */
+function fetchWith(agent) {
+  return async (url, { method, headers, body, signal }) => {
+    const answer = await new Promise((resolve, reject) => {
+      request(url, { method, headers, signal, agent }, resolve).on('error', reject).end(body);
+    });
+    return {
+      status: answer.statusCode,
+      headers: { get: (name) => answer.headers[name.toLowerCase()] },
+      body: answer,
+    };
+  };
+}
+
+/** Reads the body of an answer. Leaving the loop early closes the connection. */
+async function readText(body) {
+  const decoder = new TextDecoder();
+  let text = '';
+  let size = 0;
+  for await (const bytes of body) {
+    size += bytes.length;
+    if (size > MAX_ANSWER_BYTES) throw new Error('the answer is larger than 8 MiB');
+    text += decoder.decode(bytes, { stream: true });
+  }
+  return text + decoder.decode();
+}
+
+/** Returns the ranges of an answer, or none unless all are valid. */
+function rangesOf(body, expires) {
+  const ranges = [];
+  for (const part of Array.isArray(body?.ranges) ? body.ranges : []) {
+    const numbers = [part?.start, part?.end, part?.step ?? '1'];
+    if (!numbers.every((number) => /^\d+$/.test(number))) return [];
+    const [next, end, step] = numbers.map(BigInt);
+    if (next >= end || step === 0n || (end - next) % step !== 0n) return [];
+    const exact = end <= Number.MAX_SAFE_INTEGER ? Number : BigInt; // Numbers are much faster.
+    ranges.push({ next: exact(next), step: exact(step), left: Number((end - next) / step), expires });
+  }
+  return ranges;
+}
+
+/** Returns the IDs of an answer as the starts of ranges, or none unless it has `count` decimal strings. */
+function singlesOf(body, count) {
+  const isValid = (id) => typeof id === 'string' && /^\d{1,19}$/.test(id) && BigInt(id) < 2n ** 63n;
+  if (!Array.isArray(body?.ids) || body.ids.length !== count || !body.ids.every(isValid)) return [];
+  return body.ids.map((id) => ({ next: BigInt(id) }));
+}
+
+exports.Refused = Refused;
+exports.Unavailable = Unavailable;
+exports.Ids = Ids;
+exports.Client = Client;
