@@ -1,6 +1,7 @@
 """Times one ID in each client, and a random UUID in the same process. Also times a compact number over HTTPS."""
 
 import contextlib
+import itertools
 import subprocess
 import time
 import urllib.parse
@@ -19,6 +20,7 @@ UUIDS = {
     "JavaScript": "`crypto.randomUUID`",
     "Rust": "16 bytes of `getrandom`",
 }
+COUNTERS = {"Python": "`itertools.count`", "Java": "`AtomicLong`", "Go": "`atomic.Int64`", "Rust": "`AtomicU64`"}
 # In seconds. A command must take this long, so that passing it to the program hardly counts.
 SHORTEST_BATCH = 0.02
 
@@ -68,15 +70,15 @@ class Program:
         if (answer := self.process.stdout.readline().strip()) != "ok":
             raise Failed(f"{self.process.args!r} answered `{answer}` to `{command.split()[0]}`")
 
-    def contender(self, what: str) -> Contender:
+    def contender(self, what: str, threads: int | None = None) -> Contender:
         batch = 1
 
         def work(seconds: float) -> tuple[int, float]:
             nonlocal batch
             count, began = 0, time.monotonic()
             while (asked := time.monotonic()) < began + seconds:
-                self.do(f"repeat {what} {batch}")
-                count += batch
+                self.do(f"threads {what} {threads} {batch}" if threads else f"repeat {what} {batch}")
+                count += batch * (threads or 1)
                 if time.monotonic() < asked + SHORTEST_BATCH:
                     batch *= 2
             return count, time.monotonic() - began
@@ -117,6 +119,19 @@ def measure(
         with client(programs, language, f"http://127.0.0.1:{port}", namespace) as program:
             ours, theirs = alternate(rounds, seconds, program.contender("id"), program.contender("uuid"))
         yield f"one ID in {language}", ours, uuid, theirs
+
+
+def measure_threads(
+    programs: Path, port: int, namespace: str, rounds: int, seconds: float
+) -> Iterator[tuple[str, list[Round], str, list[Round]]]:
+    """Like `measure`, for threads that share a client, beside a bare counter that they share."""
+    for language, counter in COUNTERS.items():
+        with client(programs, language, f"http://127.0.0.1:{port}", namespace) as program:
+            ways = {"id": language, "each": "Java's `Client`"} if language == "Java" else {"id": language}
+            for (what, name), threads in itertools.product(ways.items(), (1, 2, 16)):
+                contenders = program.contender(what, threads), program.contender("atomic", threads)
+                ours, theirs = alternate(rounds, seconds, *contenders)
+                yield f"one ID in {name}, {threads} {'thread' if threads == 1 else 'threads'}", ours, counter, theirs
 
 
 def measure_https(

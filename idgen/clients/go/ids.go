@@ -39,7 +39,9 @@ const (
 	finalRefusals = 16
 	// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 	maxCount = 100_000
-	// Enough for that many IDs, even if each has its own range.
+	// A busy client holds more: up to a tenth of what it has issued in about ten minutes. These times are in seconds.
+	longAverage, earnedFor, shortAverage = 600, 60, 10
+	// Enough for maxCount IDs, even if each has its own range.
 	maxAnswerBytes = 8 << 20
 	foreignAnswer  = "the answer isn't Stint's: check the address and the proxy"
 	misdirected    = "the answer is for another namespace: check the proxy"
@@ -85,6 +87,12 @@ func (e *UnavailableError) Error() string {
 // Unwrap returns context.DeadlineExceeded or context.Canceled.
 func (e *UnavailableError) Unwrap() error { return e.Err }
 
+// Status says how a namespace's reserve is doing.
+type Status struct {
+	Left    int   // the reserved IDs
+	Failure error // each server's last error since IDs last arrived, without the key; nil if there is none
+}
+
 // Config has the settings of a client. The first three fields are required.
 type Config struct {
 	Servers   []string // URLs such as http://node-1:8080
@@ -125,6 +133,10 @@ type IDs struct {
 	maxCount     int
 	left         int
 	size         int // of the last request
+	spare        int // A busy client refills with so many IDs left already.
+	isScrambled  bool
+	longRate     float64 // IDs a second, as moving averages
+	shortRate    float64
 	used         int
 	usedSince    time.Time
 	isRefilling  bool
@@ -299,6 +311,14 @@ func (c *Client) Text(ctx context.Context, namespace, prefix string) (string, er
 	return c.ids(namespace).Text(ctx, prefix)
 }
 
+// Status is like IDs.Status for this namespace.
+func (c *Client) Status(namespace string) Status {
+	if ids, isKnown := c.byName.Load(namespace); isKnown {
+		return ids.(*IDs).Status()
+	}
+	return c.template.Status()
+}
+
 func (c *Client) ids(namespace string) *IDs {
 	ids, isKnown := c.byName.Load(namespace)
 	if !isKnown {
@@ -376,7 +396,7 @@ func (ids *IDs) take() int64 {
 	}
 	ids.left--
 	ids.used++
-	if !ids.isRefilling && (ids.left <= ids.size/2 || isAging) {
+	if !ids.isRefilling && (ids.left <= ids.size/2 || ids.left <= ids.spare || isAging) {
 		ids.refill()
 	}
 	return int64(id)
@@ -404,6 +424,21 @@ func (ids *IDs) Text(ctx context.Context, prefix string) (string, error) {
 	return prefix + "_" + string(text[:]), nil
 }
 
+// Status says how many IDs are left, and why a refill fails. It neither waits nor sends a request.
+func (ids *IDs) Status() (status Status) {
+	ids.mutex.Lock()
+	defer ids.mutex.Unlock()
+	if ids.hasIDs() {
+		status.Left = ids.left
+	}
+	if ids.failure != errNoAnswer {
+		status.Failure = ids.failure
+	} else if ids.refusal != nil {
+		status.Failure = ids.refusal
+	}
+	return status
+}
+
 // Close drops the reserved IDs and ends all waiting calls.
 func (ids *IDs) Close() {
 	ids.cancel()
@@ -429,13 +464,33 @@ func (ids *IDs) refill() {
 	}
 	// At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
 	enough := float64(ids.used) / math.Max(now.Sub(ids.usedSince).Seconds(), 0.001) * ids.config.Reserve.Seconds()
+	if ids.spare = ids.earn(now) - maxCount; ids.spare > 0 {
+		enough = maxCount
+	}
+	if ids.maxAge == 0 && ids.left > ids.size/2 && ids.left > ids.spare { // The rate has fallen.
+		return
+	}
 	count := math.Min(math.Min(math.Max(enough, 100), float64(ids.maxCount)), float64(10*ids.size))
-	ids.isRefilling, ids.used, ids.usedSince = true, 0, now
+	ids.isRefilling = true
 	needed := (finalRefusals + len(ids.routes) - 1) / len(ids.routes)
 	if ids.refusal != nil {
 		needed = 1 // Confirming a refusal takes fewer.
 	}
 	go ids.request(int(count), needed)
+}
+
+// earn adds the used IDs to the rates. It returns how many IDs this client may hold, if that is more than usual.
+func (ids *IDs) earn(now time.Time) int {
+	elapsed := math.Max(now.Sub(ids.usedSince).Seconds(), 0.001)
+	rate := float64(ids.used) / elapsed
+	ids.used, ids.usedSince = 0, now
+	ids.longRate += (ids.longRate - rate) * math.Expm1(-elapsed/longAverage)
+	ids.shortRate += (ids.shortRate - rate) * math.Expm1(-elapsed/shortAverage)
+	if ids.isScrambled || ids.maxAge > 0 {
+		return 0
+	}
+	// The last limit is for machines whose int has 32 bits.
+	return int(math.Min(math.Min(ids.longRate*earnedFor, ids.shortRate*ids.config.Reserve.Seconds()), math.MaxInt/2))
 }
 
 // request asks the servers until one issues IDs, or each has refused as often as needed.
@@ -473,6 +528,9 @@ func (ids *IDs) request(count, needed int) {
 		}
 		if isConflict && tooFewLeft[refused.Type] && asked > 1 {
 			count = asked / 2 // Fewer IDs may be left.
+			ids.mutex.Lock()
+			ids.longRate, ids.spare = 0, 0
+			ids.mutex.Unlock()
 			continue
 		}
 		if err == nil {
@@ -558,6 +616,7 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 	}
 	if isScrambled { // Their digits say how few there are, so take at most about a thousandth.
 		ids.maxCount = int(math.Min(math.Max(float64(highest/1_000), 100), maxCount))
+		ids.isScrambled = true
 	}
 	if ids.closing.Err() == nil {
 		ids.ranges = append(ids.ranges, ranges...)

@@ -51,6 +51,15 @@ export class Ids<Big extends boolean = false> {
      * @returns {Promise<string>}
      */
     text(prefix: string): Promise<string>;
+    /**
+     * Says how many IDs are left, and has each server's last error since IDs last arrived. It sends no request.
+     *
+     * @returns {{ left: number, failure: string | undefined }}
+     */
+    status(): {
+        left: number;
+        failure: string | undefined;
+    };
     /** Drops the reserved IDs and ends all waiting calls. */
     close(): void;
 }
@@ -89,6 +98,16 @@ export class Client<Big extends boolean = false> {
      * @returns {Promise<string>}
      */
     text(namespace: string, prefix: string): Promise<string>;
+    /**
+     * Like `status` of `Ids`, for this namespace.
+     *
+     * @param {string} namespace
+     * @returns {{ left: number, failure: string | undefined }}
+     */
+    status(namespace: string): {
+        left: number;
+        failure: string | undefined;
+    };
     /** Drops the reserved IDs and ends all waiting calls. */
     close(): void;
 }

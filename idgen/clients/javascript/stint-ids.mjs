@@ -20,6 +20,10 @@ const REFUSALS = 16;
 const TOO_FEW_LEFT = ['ids-exhausted', 'namespace-paused', 'period-full', 'quota-reached'];
 // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 const MAX_COUNT = 100_000;
+// A busy client holds more: up to a tenth of what it has issued in about ten minutes. These times are milliseconds.
+const LONG_AVERAGE = 600_000;
+const EARNED = 60_000;
+const SHORT_AVERAGE = 10_000;
 const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
 // The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
 const SLOTS = 16;
@@ -188,6 +192,10 @@ export class Ids {
   #maxCount = MAX_COUNT;
   #left = 0;
   #size = 10; // of the last request
+  #spare = 0; // A busy client refills with so many IDs left already.
+  #isScrambled = false;
+  #longRate = 0; // IDs a millisecond, as moving averages
+  #shortRate = 0;
   #used = 0;
   #usedSince = performance.now();
   #isRefilling = false;
@@ -253,6 +261,17 @@ export class Ids {
     return `${prefix}_${digits.replace(/./g, (digit) => DIGITS[parseInt(digit, 32)])}`;
   }
 
+  /**
+   * Says how many IDs are left, and has each server's last error since IDs last arrived. It sends no request.
+   *
+   * @returns {{ left: number, failure: string | undefined }}
+   */
+  status() {
+    this.#dropExpired();
+    const failure = this.#refusedUntil === Infinity ? INVALID_KEY : [...this.#failures.values()].join('; ');
+    return { left: this.#isClosed ? 0 : this.#left, failure: failure || undefined };
+  }
+
   /** Drops the reserved IDs and ends all waiting calls. */
   close() {
     this.#isClosed = true;
@@ -272,7 +291,7 @@ export class Ids {
     if (range.left === 0) this.#ranges.pop();
     this.#left -= 1;
     this.#used += 1;
-    if (!this.#isWanted && (this.#left <= this.#size / 2 || isAging)) {
+    if (!this.#isWanted && (this.#left <= this.#size / 2 || this.#left <= this.#spare || isAging)) {
       this.#refill();
       this.#isWanted = this.#isRefilling;
     }
@@ -319,11 +338,23 @@ export class Ids {
     if (this.#isRefilling || now < this.#refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
     const enough = (this.#used / Math.max(now - this.#usedSince, 1)) * this.#options.reserve;
-    const count = Math.floor(Math.min(Math.max(enough, 100), this.#maxCount, this.#size * 10));
+    this.#spare = this.#earn(now) - MAX_COUNT;
+    if (this.#maxAge === Infinity && this.#left > Math.max(this.#size / 2, this.#spare)) return; // The rate has fallen.
+    const wanted = this.#spare > 0 ? MAX_COUNT : Math.max(enough, 100);
     this.#isRefilling = true;
+    this.#request(Math.floor(Math.min(wanted, this.#maxCount, this.#size * 10)));
+  }
+
+  /** Adds the used IDs to the rates. Returns how many IDs this client may hold, if that is more than usual. */
+  #earn(now) {
+    const elapsed = Math.max(now - this.#usedSince, 1);
+    const rate = this.#used / elapsed;
     this.#used = 0;
     this.#usedSince = now;
-    this.#request(count);
+    this.#longRate += (this.#longRate - rate) * Math.expm1(-elapsed / LONG_AVERAGE);
+    this.#shortRate += (this.#shortRate - rate) * Math.expm1(-elapsed / SHORT_AVERAGE);
+    if (this.#isScrambled || this.#maxAge !== Infinity) return 0;
+    return Math.floor(Math.min(this.#longRate * EARNED, this.#shortRate * this.#options.reserve));
   }
 
   /** Asks the servers until one issues IDs or all refuse. */
@@ -376,6 +407,8 @@ export class Ids {
         }
         if (status === 409 && TOO_FEW_LEFT.includes(problem[1]) && asked > 1) {
           count = Math.floor(asked / 2); // Fewer IDs may be left.
+          this.#longRate = 0;
+          this.#spare = 0;
           continue;
         }
         if (status >= 300 && status < 500 && ![408, 425, 429].includes(status)) refusal = problem;
@@ -449,6 +482,7 @@ export class Ids {
     if (ranges.some(({ next }, place) => place > 0 && next < ranges[place - 1].next)) {
       const highest = ranges.reduce((most, { next }) => Math.max(most, Number(next)), 0);
       this.#maxCount = Math.min(Math.max(highest / 1_000, 100), MAX_COUNT);
+      this.#isScrambled = true;
     }
     if (!this.#isClosed) this.#ranges = ranges.reverse().concat(this.#ranges);
     for (const { left } of ranges) this.#left += left;
@@ -553,6 +587,16 @@ export class Client {
    */
   async text(namespace, prefix) {
     return this.#ids(namespace).text(prefix);
+  }
+
+  /**
+   * Like `status` of `Ids`, for this namespace.
+   *
+   * @param {string} namespace
+   * @returns {{ left: number, failure: string | undefined }}
+   */
+  status(namespace) {
+    return (this.#byName.get(namespace) ?? this.#create(namespace)).status();
   }
 
   #ids(namespace) {

@@ -29,7 +29,7 @@ import time
 import urllib.parse
 import weakref
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
 # One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
@@ -38,6 +38,8 @@ _REFUSALS = 16
 _TOO_FEW_LEFT = ("ids-exhausted", "namespace-paused", "period-full", "quota-reached")
 # The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 _MAX_COUNT = 100_000
+# A busy client holds more: up to a tenth of what it has issued in about ten minutes. All three times are in seconds.
+_LONG_AVERAGE, _EARNED, _SHORT_AVERAGE = 600, 60, 10
 _MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its own range
 # The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
 _SLOTS = 16
@@ -66,6 +68,13 @@ class Refused(Exception):
 
 class Unavailable(Exception):
     """No reserved IDs are left, and no server issued new ones in time. Try again later."""
+
+
+class Status(NamedTuple):
+    """How a namespace's reserve is doing."""
+
+    left: int  # the reserved IDs
+    failure: str | None  # each server's last error since IDs last arrived, without the key
 
 
 class Ids:
@@ -140,6 +149,10 @@ class Ids:
         """Like `text`, but other tasks of asyncio run while it waits."""
         return _text(prefix, await self.next_async())
 
+    def status(self) -> Status:
+        """Says how many IDs are left, and why a refill fails. It neither waits nor sends a request."""
+        return self._reserved().status()
+
     def close(self) -> None:
         """Drops the reserved IDs and ends all waiting calls."""
         self._is_closed = True
@@ -182,6 +195,10 @@ class Client:
     async def text_async(self, namespace: str, prefix: str) -> str:
         """Like `text`, but other tasks of asyncio run while it waits."""
         return await self._ids(namespace).text_async(prefix)
+
+    def status(self, namespace: str) -> Status:
+        """Like `Ids.status` for this namespace."""
+        return self._by_name.get(namespace, self._template).status()
 
     def close(self) -> None:
         """Drops the reserved IDs and ends all waiting calls."""
@@ -390,6 +407,9 @@ class _Reserved:
         self.left = 0
         self.size = 10  # of the last request
         self.max_count = _MAX_COUNT
+        self.spare = 0  # A busy client refills with so many IDs left already.
+        self.may_earn = not self.can_expire  # and not if the IDs are scrambled
+        self.long_rate = self.short_rate = 0.0  # IDs a second, as moving averages
         self.used, self.used_since = 0, time.monotonic()
         self.refiller: threading.Thread | None = None
         self.refusal: tuple[int, str, str] | None = None
@@ -421,7 +441,7 @@ class _Reserved:
             for number in self.ranges[0][0]:  # One instruction reads the ID and advances the range.
                 self.left -= 1
                 self.used += 1
-                if self.left <= self.size // 2 or (self.can_expire and self.is_aging()):
+                if self.left <= self.size // 2 or self.left <= self.spare or (self.can_expire and self.is_aging()):
                     self.refill()
                 return number
             self.ranges.popleft()
@@ -468,6 +488,16 @@ class _Reserved:
             if wake:
                 wake()
 
+    def status(self) -> Status:
+        try:
+            with self.lock:
+                self.drop_expired()
+                left, failure = self.left if self.ranges else 0, "; ".join(self.failures.values())
+        except BaseException:
+            self.unlock()
+            raise
+        return Status(left, _INVALID_KEY if self.refused_until == math.inf else failure or None)
+
     def clear(self) -> None:
         self.closed.set()
         try:
@@ -485,12 +515,26 @@ class _Reserved:
             return
         # At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
         enough = self.used / max(now - self.used_since, 0.001) * self.ids._reserve
+        earned = self.earn(now)
+        if earned > _MAX_COUNT:
+            enough = _MAX_COUNT
+        self.spare = earned - _MAX_COUNT
+        if self.may_earn and self.left > max(self.size // 2, self.spare):  # The rate has fallen.
+            return
         count = int(min(max(enough, 100), self.max_count, self.size * 10))
         # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
         with contextlib.suppress(RuntimeError):
             thread = threading.Thread(target=self.run, args=(count,), name="stint-ids", daemon=True)
             _thread.start_new_thread(self.start, (thread,))
-            self.refiller, self.used, self.used_since = thread, 0, now
+            self.refiller = thread
+
+    def earn(self, now: float) -> int:
+        """Adds the used IDs to the rates. Returns how many IDs this process may hold, if that is more than usual."""
+        elapsed = max(now - self.used_since, 0.001)
+        rate, self.used, self.used_since = self.used / elapsed, 0, now
+        self.long_rate += (self.long_rate - rate) * math.expm1(-elapsed / _LONG_AVERAGE)
+        self.short_rate += (self.short_rate - rate) * math.expm1(-elapsed / _SHORT_AVERAGE)
+        return int(min(self.long_rate * _EARNED, self.short_rate * self.ids._reserve)) if self.may_earn else 0
 
     def start(self, thread: threading.Thread) -> None:
         """Runs where no signal arrives, because an interrupted `Thread.start` can keep a lock that all threads need."""
@@ -543,6 +587,8 @@ class _Reserved:
                     continue
                 if status == 409 and problem[1] in _TOO_FEW_LEFT and asked > 1:
                     count = asked // 2  # Fewer IDs may be left.
+                    with self.lock:
+                        self.long_rate = self.spare = 0
                     continue
                 is_refusal = 300 <= status < 500 and status not in (408, 425, 429)
                 failure = "answered {} {}: {}".format(*problem)
@@ -601,6 +647,7 @@ class _Reserved:
                 # Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
                 if starts != sorted(starts):
                     self.max_count = min(max(max(starts) // 1_000, 100), _MAX_COUNT)
+                    self.may_earn = False
                 self.ranges.extend((iter(range(start, end, step)), expires) for start, end, step, expires in ranges)
                 self.has_ranges |= bool(ranges)
                 self.left += sum((end - start) // step for start, end, step, _ in ranges)

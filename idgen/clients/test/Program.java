@@ -20,6 +20,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import stint.Ids;
 
@@ -27,6 +29,9 @@ import stint.Ids;
 public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
   private static final List<CompletableFuture<String>> STARTED = new ArrayList<>();
+  private static final ExecutorService MANY = Executors.newCachedThreadPool();
+  private static final AtomicLong COUNTER = new AtomicLong();
+  private static String namespace;
   private static Path authority;
   private static boolean onDemand;
   private static Ids ids;
@@ -48,6 +53,7 @@ public class Program {
           var servers = List.of(URLDecoder.decode(line[1], StandardCharsets.UTF_8).split(","));
           ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
+          namespace = line[3];
           authority = null;
           onDemand = false;
           yield "ok";
@@ -67,6 +73,12 @@ public class Program {
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "repeat" -> repeat(line[1].equals("id"), Integer.parseInt(line[2]));
         case "text" -> line.length > 2 ? client.text(line[2], line[1]) : ids.text(line[1]);
+        case "threads" -> threads(line[1], Integer.parseInt(line[2]), Integer.parseInt(line[3]));
+        case "race" -> race(Integer.parseInt(line[1]), Integer.parseInt(line[2]));
+        case "status" -> {
+          Ids.Status status = line.length > 1 ? client.status(line[1]) : ids.status();
+          yield status.left() + (status.failure() == null ? "" : " " + status.failure().replaceAll("\\s+", " "));
+        }
         case "why" -> why();
         case "pickle" -> pickle();
         case "pins" -> String.valueOf(pins());
@@ -149,6 +161,39 @@ public class Program {
       else UUID.randomUUID();
     }
     return "ok";
+  }
+
+  private static List<String> inThreads(int threads, Supplier<String> work) {
+    var parts = Stream.generate(() -> CompletableFuture.supplyAsync(work, MANY)).limit(threads).toList();
+    return parts.stream().map(CompletableFuture::join).toList();
+  }
+
+  /** Each loop has its own call, so that the compiler sees one target there. */
+  private static String threads(String what, int threads, int count) {
+    Supplier<String> work =
+        () -> {
+          long sum = 0;
+          if (what.equals("id")) for (int i = 0; i < count; i++) sum += ids.next();
+          else if (what.equals("each")) for (int i = 0; i < count; i++) sum += client.next(namespace);
+          else for (int i = 0; i < count; i++) sum += COUNTER.getAndIncrement();
+          return "" + sum;
+        };
+    inThreads(threads, work);
+    return "ok";
+  }
+
+  private static String race(int threads, int count) {
+    Supplier<String> work =
+        () -> {
+          var drawn = new StringBuilder();
+          try {
+            for (int i = 0; i < count; i++) drawn.append(ids.next()).append(' ');
+          } catch (Ids.RefusedException | IllegalStateException error) {
+            lastError = error;
+          }
+          return drawn.toString();
+        };
+    return String.join("|", inThreads(threads, work));
   }
 
   private static String runs(int count) {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"clients/stint"
@@ -93,6 +94,16 @@ func run(line []string) (string, error) {
 	case "repeat":
 		count, _ := strconv.Atoi(line[2])
 		return "ok", repeat(ctx, line[1] == "id", count)
+	case "threads":
+		threads, _ := strconv.Atoi(line[2])
+		count, _ := strconv.Atoi(line[3])
+		return inThreads(ctx, line[1], threads, count), nil
+	case "status":
+		status := ids.Status()
+		if len(line) > 1 {
+			status = client.Status(line[1])
+		}
+		return strings.Join(strings.Fields(strings.TrimSuffix(fmt.Sprint(status.Left, " ", status.Failure), "<nil>")), " "), nil
 	case "text":
 		if len(line) > 2 {
 			return client.Text(ctx, line[2], line[1])
@@ -145,6 +156,32 @@ func repeat(ctx context.Context, isID bool, count int) (err error) {
 		}
 	}
 	return err
+}
+
+func inThreads(ctx context.Context, what string, threads, count int) string {
+	var counter atomic.Int64
+	take := map[string]func() (int64, error){
+		"id":     func() (int64, error) { return ids.Next(ctx) },
+		"each":   func() (int64, error) { return client.Next(ctx, config.Namespace) },
+		"atomic": func() (int64, error) { return counter.Add(1), nil },
+	}[what]
+	failures := make(chan error)
+	for i := 0; i < threads; i++ {
+		go func() {
+			var err error
+			for n := 0; n < count && err == nil; n++ {
+				_, err = take()
+			}
+			failures <- err
+		}()
+	}
+	answer := "ok"
+	for i := 0; i < threads; i++ {
+		if <-failures != nil {
+			answer = "failed"
+		}
+	}
+	return answer
 }
 
 func each(ctx context.Context, namespaces []string) (string, error) {

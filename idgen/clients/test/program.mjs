@@ -66,6 +66,14 @@ const commands = {
     return `${text}-${last}`;
   },
   text: (prefix, namespace) => (namespace ? client.text(namespace, prefix) : ids.text(prefix)),
+  status(namespace) {
+    const { left, failure = '' } = namespace ? client.status(namespace) : ids.status();
+    return `${left} ${failure}`.replace(/\s+/g, ' ');
+  },
+  async threads(_, threads, count) {
+    for (let i = threads * count; i > 0; i--) await ids.next();
+    return 'ok';
+  },
   pins() {
     const ended = () => true;
     const hasRunOtherWork = new Promise((resolve) => setTimeout(resolve, 0, false));

@@ -9,6 +9,11 @@ It reads commands from stdin and answers each with a line:
     start NAMESPACES                                       ok; like `each`, but all at once and in the background
     join                                                   the result of each started call: an ID, or `failed`
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
+    threads id|each|atomic THREADS COUNT                   ok, after each thread has taken COUNT IDs from the client,
+                                                           from that for all namespaces, or from a bare counter
+    race THREADS COUNT                                     each thread's IDs, up to COUNT or an error, with `|` between
+                                                           the threads (only Java)
+    status [NAMESPACE]                                     the IDs that are left, and the last failure if there is one
     text PREFIX [NAMESPACE]                                a new ID as text; with NAMESPACE, from the client for all
     close                                                  ok
     why                                                    the last error and the client, as a log would show them
@@ -26,6 +31,8 @@ SERVERS and KEY are percent-encoded. If there is no ID, the answer is `refused S
 """
 import asyncio
 import concurrent.futures
+import functools
+import itertools
 import os
 import pickle
 import sys
@@ -50,6 +57,15 @@ def draw_in_threads(count):
     parts = [threads.submit(way, count // 4) for way in ways]
     concurrent.futures.wait(parts)  # After an error, no call may go on into the next command.
     return [number for part in parts for number in part.result()]
+
+
+def repeat_in_threads(make, number, count):
+    def repeat():
+        for _ in range(count):
+            make()
+
+    for part in [background.submit(repeat) for _ in range(number)]:
+        part.result()
 
 
 def runs(count):
@@ -87,6 +103,7 @@ def pickled(error):
 
 
 last_error, authority, on_demand, started = None, None, False, []
+counter = itertools.count()
 background = concurrent.futures.ThreadPoolExecutor(1_000)
 threads = concurrent.futures.ThreadPoolExecutor(4)
 for line in sys.stdin:
@@ -108,7 +125,7 @@ for line in sys.stdin:
         elif command == "trust":
             authority = urllib.parse.unquote(arguments[0])
         elif command == "start":
-            started += [background.submit(client.next, namespace) for namespace in arguments[0].split(",")]
+            started += [background.submit(client.next, name) for name in arguments[0].split(",")]
         elif command == "join":
             answer = ["failed" if call.exception() else call.result() for call in started]
             started.clear()
@@ -122,6 +139,12 @@ for line in sys.stdin:
             make = ids.next if arguments[0] == "id" else uuid.uuid4
             for _ in range(int(arguments[1])):
                 make()
+        elif command == "threads":
+            ways = {"id": ids.next, "each": functools.partial(client.next, namespace), "atomic": counter.__next__}
+            repeat_in_threads(ways[arguments[0]], int(arguments[1]), int(arguments[2]))
+        elif command == "status":
+            left, failure = client.status(arguments[0]) if arguments else ids.status()
+            answer = [left, *(failure or "").split()]
         elif command == "text":
             answer = [client.text(arguments[1], arguments[0]) if arguments[1:] else ids.text(arguments[0])]
         elif command == "fork":

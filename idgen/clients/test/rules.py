@@ -13,6 +13,7 @@ import urllib.parse
 sys.dont_write_bytecode = True
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from kinds import Kinds
+from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
 from tenants import Tenants
 
@@ -20,7 +21,7 @@ from tenants import Tenants
 DEADLINE = 30
 
 
-class Rules(Kinds, Tenants, Connections):
+class Rules(Kinds, Tenants, Connections, Reserves):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -384,7 +385,7 @@ class JavaScript(JavaScriptConnections, Rules, OwnPool, SharingThreads, unittest
     pass
 
 
-class Java(Rules, Serializing, SharingThreads, unittest.TestCase):
+class Java(Rules, JavaReserves, Serializing, SharingThreads, unittest.TestCase):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
         self.ask(f"locale {locale}")

@@ -107,6 +107,7 @@ impl RespServer {
         let too_late = sleep_until(Instant::now() + self.timeout);
         let stopping = self.stopping.cancelled();
         tokio::pin!(too_late, stopping);
+        let mut is_sent_away = false;
         while session.is_open() {
             let sampled = if input.is_empty() { None } else { RespMetrics::start_sample() };
             let (used, waited) = timed(pin!(answer(&mut session, &input, &mut output))).await;
@@ -129,6 +130,10 @@ impl RespServer {
                 output.clear();
                 continue;
             }
+            is_sent_away = session.should_reconnect();
+            if is_sent_away {
+                break;
+            }
             tokio::select! {
                 biased;
                 () = &mut stopping => break,
@@ -139,7 +144,7 @@ impl RespServer {
         timeout(self.timeout, stream.shutdown()).await??;
         // If a socket is closed while its client still sends, the kernel resets the connection, and drops the answers
         // that it hasn't sent yet. A client whose last command is `QUIT` has finished, and frees its place at once.
-        if self.stopping.is_cancelled() || !input.is_empty() {
+        if self.stopping.is_cancelled() || is_sent_away || !input.is_empty() {
             timeout(LINGER.min(self.deadline), tokio::io::copy(&mut stream, &mut tokio::io::sink())).await??;
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! The allocators as real processes: founding a cluster, losing members or the quorum, changing members, and
 //! restarting.
 
+mod balancer;
 mod clocks;
 mod disk;
 mod health;

@@ -32,6 +32,7 @@ import java.util.concurrent.Flow;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
@@ -72,6 +73,14 @@ public final class Ids implements AutoCloseable {
       super(message);
     }
   }
+
+  /**
+   * How a namespace's reserve is doing.
+   *
+   * @param left the reserved IDs
+   * @param failure each server's last error since IDs last arrived, without the key; null if there is none
+   */
+  public record Status(long left, String failure) {}
 
   /** Issues the IDs of any number of namespaces, such as one for each tenant. Share one object between all threads. */
   public static final class Client implements AutoCloseable {
@@ -114,8 +123,15 @@ public final class Ids implements AutoCloseable {
       return ids(namespace).text(prefix);
     }
 
+    /** Like {@link Ids#status} for this namespace. */
+    public Status status(String namespace) {
+      Ids ids = byName.get(namespace);
+      return (ids != null ? ids : create.apply(namespace)).status();
+    }
+
     private Ids ids(String namespace) {
-      Ids ids = byName.computeIfAbsent(namespace, create);
+      Ids ids = byName.get(namespace); // `computeIfAbsent` may lock even if it finds the name.
+      if (ids == null) ids = byName.computeIfAbsent(namespace, create);
       if (isClosed) ids.close();
       return ids;
     }
@@ -210,6 +226,38 @@ public final class Ids implements AutoCloseable {
     }
   }
 
+  /**
+   * The lowest reserved IDs, which threads take without the lock. They count as used, and each index is given out once.
+   * No call takes an ID from {@link #ranges} while the window has one, so each thread's IDs rise.
+   */
+  private static final class Window {
+    private final AtomicLong taken = new AtomicLong();
+    private final long first;
+    private final long step;
+    private final long size;
+
+    private Window(long first, long step, long size) {
+      this.first = first;
+      this.step = step;
+      this.size = size;
+    }
+
+    /** Returns an ID, or -1 if none is left. */
+    private long take() {
+      long index = taken.getAndIncrement();
+      return index < size ? first + index * step : -1;
+    }
+
+    private long left() {
+      return Math.max(size - taken.get(), 0);
+    }
+
+    /** Takes all IDs that are left, and returns how many those are. */
+    private long takeAll() {
+      return Math.max(size - taken.getAndSet(size), 0);
+    }
+  }
+
   private static final class Range {
     private static final Pattern FIRST = field("start");
     private static final Pattern END = field("end");
@@ -221,9 +269,13 @@ public final class Ids implements AutoCloseable {
     private final double expires;
 
     private Range(String json, double expires) {
-      next = number(json, FIRST);
-      end = number(json, END);
-      step = json.contains("\"step\"") ? number(json, STEP) : 1;
+      this(number(json, FIRST), number(json, END), json.contains("\"step\"") ? number(json, STEP) : 1, expires);
+    }
+
+    private Range(long next, long end, long step, double expires) {
+      this.next = next;
+      this.end = end;
+      this.step = step;
       this.expires = expires;
     }
 
@@ -337,9 +389,18 @@ public final class Ids implements AutoCloseable {
   // A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
   private static final Set<String> TOO_FEW_LEFT =
       Set.of("ids-exhausted", "namespace-paused", "period-full", "quota-reached");
-  // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+  // The most IDs in a usual request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
   private static final int MAX_COUNT = 100_000;
   private static final int MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
+  // A busy client holds more: up to a tenth of what it has issued in about ten minutes. These times are in seconds.
+  private static final double LONG_AVERAGE = 600;
+  private static final double EARNED = 60;
+  private static final double SHORT_AVERAGE = 10;
+  // It also makes large requests, for a quarter of that. Each range can cost the node a call to the allocators.
+  private static final int MAX_LARGE_COUNT = 10_000_000;
+  private static final int MAX_LARGE_RANGES = 20;
+  private static final double USUAL_AFTER_FAILURE = 60; // seconds without a large request
+  private static final int MAX_WINDOW = 1 << 16;
   // The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses numbers.
   private static final int SLOTS = 16;
   // Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
@@ -364,12 +425,19 @@ public final class Ids implements AutoCloseable {
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition changed = lock.newCondition();
   private final ArrayDeque<Range> ranges = new ArrayDeque<>();
+  private volatile Window window = new Window(0, 1, 0); // replaced only with the lock
   private final Set<Call> calls = new LinkedHashSet<>(); // that wait, the oldest first
   private boolean isOnDemand; // by choice, or because Stint refuses to reserve; only for the requesting thread
   private boolean hasRanges; // whether it has ever received any; the same
   private long maxCount = MAX_COUNT;
   private long left;
   private long size = 10; // of the last request
+  private long spare; // A busy client refills with so many IDs left already.
+  private long largeCount = MAX_COUNT; // the most that fit into MAX_LARGE_RANGES ranges like those of the last answer
+  private double usualUntil;
+  private boolean isScrambled;
+  private double longRate; // IDs a second, as moving averages
+  private double shortRate;
   private long used;
   private double usedSince = now();
   private boolean isRefilling;
@@ -482,8 +550,15 @@ public final class Ids implements AutoCloseable {
    * @throws UnavailableException if there are no IDs in time, or if the thread is interrupted while it waits for them
    */
   public long next() {
+    long id = window.take();
+    return id >= 0 ? id : nextWithLock();
+  }
+
+  private long nextWithLock() {
     lock.lock();
     try {
+      long ofNewWindow = window.take();
+      if (ofNewWindow >= 0) return ofNewWindow;
       if (!hasIds()) {
         long own = waitForIds();
         if (own >= 0) return own;
@@ -495,11 +570,40 @@ public final class Ids implements AutoCloseable {
       if (range.next == range.end) ranges.remove();
       left--;
       used++;
-      if (!isRefilling && (left <= size / 2 || isAging)) refill();
+      if (!isRefilling && (left <= lowMark() || isAging)) refill();
+      // Waiting calls don't look into the window, and its IDs can't expire.
+      if (calls.isEmpty() && maxAge == NEVER && !ranges.isEmpty()) openWindow();
       return id;
     } finally {
       lock.unlock();
     }
+  }
+
+  /** With so many IDs left, the next refill begins. */
+  private long lowMark() {
+    return Math.max(Math.min(size, MAX_COUNT) / 2, spare);
+  }
+
+  /** The window ends before the ID that starts the next refill. */
+  private void openWindow() {
+    Range range = ranges.element();
+    long count = Math.min(Math.min(range.size(), MAX_WINDOW), isRefilling ? left : left - lowMark() - 1);
+    if (count < 2) return;
+    window = new Window(range.next, range.step, count);
+    range.next += count * range.step;
+    if (range.next == range.end) ranges.remove();
+    left -= count;
+    used += count;
+  }
+
+  /** Moves the IDs that are left in the window back to the ranges. */
+  private void closeWindow() {
+    long count = window.takeAll();
+    if (count == 0) return;
+    long end = window.first + window.size * window.step;
+    ranges.addFirst(new Range(end - count * window.step, end, window.step, NEVER));
+    left += count;
+    used -= count;
   }
 
   /** Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case. */
@@ -510,12 +614,24 @@ public final class Ids implements AutoCloseable {
     return text.toString();
   }
 
+  /** Says how many IDs are left, and why a refill fails. It neither waits for a server nor sends a request. */
+  public Status status() {
+    lock.lock();
+    try {
+      String failure = refusedUntil == NEVER ? INVALID_KEY : String.join("; ", failures.values());
+      return new Status((hasIds() ? left : 0) + window.left(), failure.isEmpty() ? null : failure);
+    } finally {
+      lock.unlock();
+    }
+  }
+
   /** Drops the reserved IDs and ends all waiting calls. */
   @Override
   public void close() {
     lock.lock();
     try {
       isClosed = true;
+      closeWindow();
       ranges.clear();
       changed.signalAll();
     } finally {
@@ -567,14 +683,41 @@ public final class Ids implements AutoCloseable {
     if (isRefilling || now < refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
     double enough = used / Math.max(now - usedSince, 0.001) * reserve;
-    long count = (long) Math.min(Math.min(Math.max(enough, 100), maxCount), size * 10);
+    long earned = earn(now);
+    long busyCount = Math.max(Math.min(earned / 4, now < usualUntil ? 0 : largeCount), MAX_COUNT);
+    spare = earned - busyCount;
+    if (maxAge == NEVER && left > lowMark()) return; // The rate has fallen.
+    long count = Math.min(spare > 0 ? busyCount : (long) Math.min(Math.max(enough, 100), maxCount), size * 10);
     int needed = refusal != null ? 1 : (REFUSALS + due.size() - 1) / due.size(); // Confirming a refusal takes fewer.
     var thread = new Thread(() -> request(count, needed), "stint-ids");
     thread.setDaemon(true);
     thread.start();
     isRefilling = true;
+  }
+
+  /** Adds the used IDs to the rates. Returns how many IDs this client may hold, if that is more than usual. */
+  private long earn(double now) {
+    double elapsed = Math.max(now - usedSince, 0.001);
+    double rate = used / elapsed;
     used = 0;
     usedSince = now;
+    longRate += (longRate - rate) * Math.expm1(-elapsed / LONG_AVERAGE);
+    shortRate += (shortRate - rate) * Math.expm1(-elapsed / SHORT_AVERAGE);
+    return isScrambled || maxAge != NEVER ? 0 : (long) Math.min(longRate * EARNED, shortRate * reserve);
+  }
+
+  /** Makes no large requests for a while. If the namespace has few IDs left, this also gives up the earned reserve. */
+  private void economize(boolean areFewLeft) {
+    lock.lock();
+    try {
+      usualUntil = now() + USUAL_AFTER_FAILURE;
+      if (areFewLeft) {
+        longRate = 0;
+        spare = 0;
+      }
+    } finally {
+      lock.unlock();
+    }
   }
 
   /** Asks the servers until one issues IDs, or each has refused as often as needed. */
@@ -617,7 +760,8 @@ public final class Ids implements AutoCloseable {
           continue;
         }
         if (status == 409 && TOO_FEW_LEFT.contains(problem.type) && asked > 1) {
-          count = asked / 2; // Fewer IDs may be left.
+          count = Math.min(asked / 2, MAX_COUNT); // Fewer IDs may be left.
+          economize(true);
           continue;
         }
         if (status >= 300 && status < 500 && !List.of(408, 425, 429).contains(status)) refused = problem;
@@ -627,6 +771,11 @@ public final class Ids implements AutoCloseable {
         failures.put(server.uri, server.uri + " failed: " + withoutKey(error.toString()));
       } finally {
         cluster.record(server, hasRanges, began, status != 0, hasIds);
+      }
+      if (asked > MAX_COUNT) { // A node without allocators may still have enough for a usual request.
+        count = MAX_COUNT;
+        economize(false);
+        refused = null;
       }
       // Stint may answer 429 to a key that it has often refused.
       if (status != 429) refusals.put(server, refused != null ? refusals.get(server) + 1 : 0);
@@ -728,17 +877,20 @@ public final class Ids implements AutoCloseable {
     releaseSlot();
     lock.lock();
     try {
+      closeWindow(); // It may reach beyond the start of the next refill.
       if (!isClosed) ranges.addAll(received);
       hasRanges |= !received.isEmpty();
       long highest = 0;
-      boolean isScrambled = false;
+      boolean isUnsorted = false;
       for (Range range : received) {
         left += range.size();
-        isScrambled |= range.next < highest; // Other IDs rise.
+        isUnsorted |= range.next < highest; // Only scrambled IDs don't rise.
         highest = Math.max(highest, range.next);
       }
       // Their digits say how few there are, so take at most about a thousandth.
-      if (isScrambled) maxCount = Math.min(Math.max(highest / 1_000, 100), MAX_COUNT);
+      if (isUnsorted) maxCount = Math.min(Math.max(highest / 1_000, 100), MAX_COUNT);
+      isScrambled |= isUnsorted;
+      if (!received.isEmpty()) largeCount = Math.min(count * MAX_LARGE_RANGES / received.size(), MAX_LARGE_COUNT);
       refusal = refused;
       refusedUntil = refused != null ? now() + 1 : 0;
       size = count;

@@ -5,16 +5,18 @@ use std::fmt::Write as _;
 use std::io::{self, Read as _, Write as _};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, JoinHandle, Thread};
 use std::time::Duration;
 
-use stint_ids::{Client, Error, Ids};
+use stint_ids::{Client, Error, Ids, Status};
 
 #[derive(Default)]
 struct Program {
     ids: Option<Ids>,
     client: Option<Client>,
+    namespace: String,
     authority: Option<Vec<u8>>,
     on_demand: bool,
     started: Vec<JoinHandle<String>>,
@@ -45,6 +47,7 @@ impl Program {
                 }
                 self.client = Some(builder.clone().build_client()?);
                 self.ids = Some(builder.build()?);
+                namespace.clone_into(&mut self.namespace);
             }
             ["trust", file] => self.authority = Some(std::fs::read(decode(file)).expect("the file can be read")),
             ["demand"] => self.on_demand = true,
@@ -68,6 +71,9 @@ impl Program {
             ["repeat", "uuid", count] => {
                 (0..number(count)).try_for_each(|_| getrandom::fill(&mut [0; 16])).expect("the system has randomness");
             }
+            ["threads", what, threads, count] => self.threads(what, number(threads), number(count))?,
+            ["status"] => return Ok(shown(ids()?.status())),
+            ["status", namespace] => return Ok(shown(self.client.as_ref().ok_or(Error::Closed)?.status(namespace))),
             ["text", prefix] => return ids()?.text(prefix),
             ["text", prefix, namespace] => return self.client.as_ref().ok_or(Error::Closed)?.text(namespace, prefix),
             ["fork", count] => return self.fork(number(count)),
@@ -87,6 +93,23 @@ impl Program {
             _ => panic!("unknown command: {command:?}"),
         }
         Ok("ok".to_owned())
+    }
+
+    fn threads(&self, what: &str, threads: usize, count: usize) -> Result<(), Error> {
+        let (ids, client) = self.ids.as_ref().zip(self.client.as_ref()).ok_or(Error::Closed)?;
+        let counter = AtomicU64::new(0);
+        let work = || match what {
+            "id" => (0..count).try_for_each(|_| ids.next().map(drop)),
+            "each" => (0..count).try_for_each(|_| client.next(&self.namespace).map(drop)),
+            _ => (0..count).try_for_each(|_| {
+                counter.fetch_add(1, Ordering::Relaxed);
+                Ok(())
+            }),
+        };
+        thread::scope(|scope| {
+            let running: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+            running.into_iter().try_for_each(|thread| thread.join().expect("no call panics"))
+        })
     }
 
     fn start(&mut self, namespace: String) {
@@ -109,6 +132,10 @@ impl Program {
         fork::waitpid(child).expect("the child ends");
         Ok(answer)
     }
+}
+
+fn shown(status: Status) -> String {
+    format!("{} {}", status.left, status.failure.unwrap_or_default().replace('\n', " "))
 }
 
 fn name(error: &Error) -> String {

@@ -5,13 +5,13 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::as_text;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::http::Form;
 use crate::refill::Refill;
 use crate::shared::Shared;
 use crate::stock::Stock;
+use crate::{Status, as_text};
 
 /// Issues the IDs of any number of namespaces, such as one for each tenant.
 ///
@@ -66,6 +66,15 @@ impl Client {
     /// As for [`Ids::next`](crate::Ids::next).
     pub async fn text_async(&self, namespace: &str, prefix: &str) -> Result<String, Error> {
         Ok(as_text(prefix, self.next_async(namespace).await?))
+    }
+
+    /// Like [`Ids::status`](crate::Ids::status) for this namespace.
+    pub fn status(&self, namespace: &str) -> Status {
+        if let Err(error) = self.check_process() {
+            return Status { left: 0, failure: Some(error.to_string()) };
+        }
+        let namespaces = self.0.namespaces.lock().unwrap_or_else(PoisonError::into_inner);
+        namespaces.as_ref().and_then(|all| all.get(namespace)).map(|shared| shared.status()).unwrap_or_default()
     }
 
     /// Like [`Ids::close`](crate::Ids::close), for all namespaces.

@@ -48,6 +48,16 @@ pub struct Ids {
     shared: Arc<Shared>,
 }
 
+/// How a namespace's reserve is doing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Status {
+    /// The reserved IDs.
+    pub left: u64,
+    /// Each server's last error since IDs last arrived, without the API key.
+    pub failure: Option<String>,
+}
+
 impl Ids {
     /// Creates a client with the default options. It sends no request until you need an ID.
     ///
@@ -124,6 +134,11 @@ impl Ids {
         Ok(as_text(prefix, self.next_async().await?))
     }
 
+    /// Says how many IDs are left, and why a refill fails. It neither waits nor sends a request.
+    pub fn status(&self) -> Status {
+        self.client.status(&self.namespace)
+    }
+
     /// Gives up the reserved IDs, and ends all waiting calls, the request in progress and the client's threads. This
     /// applies to all clones, and doesn't wait.
     pub fn close(&self) {
@@ -169,7 +184,7 @@ pub struct Builder {
 
 impl Builder {
     /// How long the reserved IDs should last at the current rate: by default a minute. A request has 100 to 100,000
-    /// IDs.
+    /// IDs. To hold more, a client must have issued ten times as many in about the last ten minutes.
     ///
     /// Snowflake IDs contain the time of their reservation, so they are dropped after twice this time, or after a
     /// second if that is longer.

@@ -100,18 +100,19 @@ impl Refill {
                     if TOO_FEW_LEFT.contains(&kind.as_str()) && asked > 1 =>
                 {
                     *count = asked / 2;
+                    shared.economize();
                     continue;
                 }
                 Err(failure) => failure,
             };
             cluster.disconnect(index);
             self.due[index] = Some(servers[index].note(target.url, &failure, needed, &mut pause));
+            shared.report(servers.iter().filter_map(|server| server.failure.clone()).collect());
             if let Failure::Refused(problem) = failure
                 && servers.iter().all(|server| server.refusals >= needed)
             {
                 return Some(Err(problem));
             }
-            shared.report(servers.iter().filter_map(|server| server.failure.clone()).collect());
         }
     }
 }

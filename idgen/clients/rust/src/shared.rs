@@ -7,6 +7,7 @@ use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 use std::{future, mem, thread};
 
+use crate::Status;
 use crate::error::{Error, Problem};
 use crate::stock::{Range, Stock};
 
@@ -31,7 +32,7 @@ struct State {
     order: Option<u64>,
     /// The last refusal, and its time.
     refusal: Option<(Problem, Instant)>,
-    /// Each server's last error during the current refill.
+    /// Each server's last error since IDs last arrived.
     failures: Vec<String>,
     /// All calls that wait for an ID.
     calls: BTreeSet<Ticket>,
@@ -93,6 +94,13 @@ impl Shared {
         future::poll_fn(|context| call.poll(context.waker())).await
     }
 
+    pub(crate) fn status(&self) -> Status {
+        let mut state = self.lock();
+        let refusal = state.refusal.as_ref().map(|(problem, _)| problem.to_string());
+        let failure = Some(state.failures.join("; ")).filter(|failures| !failures.is_empty()).or(refusal);
+        Status { left: if state.is_closed { 0 } else { state.stock.left() }, failure }
+    }
+
     pub(crate) fn close(&self) {
         let mut state = self.lock();
         state.is_closed = true;
@@ -116,8 +124,11 @@ impl Shared {
             return Some(Err(Error::Closed));
         }
         let id = state.stock.take();
-        if state.order.is_none() && state.stock.is_low() && state.recent_refusal().is_none() {
-            let count = state.stock.order();
+        if state.order.is_none()
+            && state.stock.is_low()
+            && state.recent_refusal().is_none()
+            && let Some(count) = state.stock.order()
+        {
             if let Err(error) = self.spawn("stint-ids", move |shared| shared.fill(count)) {
                 return Some(id.ok_or(error));
             }
@@ -194,6 +205,11 @@ impl Shared {
                 state.served.insert(*ticket, single.first());
             }
         }
+    }
+
+    /// See [`Stock::economize`].
+    pub(crate) fn economize(&self) {
+        self.lock().stock.economize();
     }
 
     pub(crate) fn report(&self, failures: Vec<String>) {

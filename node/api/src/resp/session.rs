@@ -1,5 +1,6 @@
 //! Carries out the commands of one connection.
 
+mod outage;
 mod outcome;
 
 use std::collections::VecDeque;
@@ -18,6 +19,7 @@ use stint_service::limits::RateLimits;
 use stint_telemetry::failing::{Purpose, Work};
 use stint_telemetry::metrics::RespMetrics;
 
+use self::outage::Outage;
 use super::answer::Answer;
 use super::command::{Command, Form, Increment, OnKeys, SetIfAbsent, is};
 use super::pipeline::{Drawn, draw_ahead};
@@ -72,6 +74,7 @@ pub(super) struct Session<'a> {
     logged_key: Key,
     /// Whether a command has failed because of the server. See [`Self::take_failure`].
     has_failed: bool,
+    outage: Outage,
     protocol: u8,
     is_open: bool,
     /// Whether the client's library is one of [`ROUNDING_LIBRARIES`].
@@ -95,6 +98,7 @@ impl<'a> Session<'a> {
             key: None,
             logged_key: Key::Missing,
             has_failed: false,
+            outage: Outage::None,
             protocol: 2,
             is_open: true,
             rounds: false,
@@ -157,6 +161,7 @@ impl<'a> Session<'a> {
             self.drawn.drain(..ids.len());
         }
         self.commands.metrics.ok.increment(ids.len() as u64);
+        self.outage = Outage::None;
         for id in ids {
             self.commands.failures.tracker.succeeded(INCREMENTS);
             self.answer_with(*id, form).write(self.protocol, output);
@@ -212,6 +217,7 @@ impl<'a> Session<'a> {
         let answer = answer.unwrap_or_else(|problem| {
             has_failed = problem.kind().status().is_server_error();
             self.note_problem(&problem);
+            self.outage.note(problem.kind());
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
                 // Clients treat `LOADING` as a temporary error, and many retry by themselves.
@@ -328,6 +334,7 @@ impl<'a> Session<'a> {
         };
         let last = last.map_err(|problem| problem.in_namespace(&namespace))?;
         self.name_buffer = namespace.into();
+        self.outage = Outage::None;
         self.commands.failures.tracker.succeeded(INCREMENTS);
         Ok(self.answer_with(last, form))
     }

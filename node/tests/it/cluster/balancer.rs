@@ -1,0 +1,128 @@
+//! Redis clients behind HAProxy, with the manual's configuration, leave a node that is cut off or frozen.
+
+use std::time::Duration;
+
+use serde_json::json;
+use stint_testbed::process::quiet;
+use tokio::process::{Child, Command};
+use tokio::time::{Instant, interval, timeout};
+
+use super::sickness::{faults_of, set_cut, start};
+use crate::support::{Cluster, DEADLINE, Program, RespClient, commands, draw, eventually, free_address, shell};
+
+/// The number of the first node among the processes with faults.
+const SICK: u64 = 9;
+
+/// Two nodes with their Redis ports. Both have reserved IDs of `orders`, so they stay ready without the allocators.
+async fn serve(cluster: &Cluster) -> [(Program, String); 2] {
+    let faults = faults_of(cluster, SICK).await;
+    let mut nodes = Vec::new();
+    for (number, faults) in [(1, &faults[..]), (2, &[][..])] {
+        let address = free_address();
+        let mut settings: Vec<_> = faults.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        settings.push(("STINT_RESP__LISTEN", &address));
+        let node = cluster.serve(number, &settings).await;
+        for namespace in [json!({ "name": "orders" }), json!({ "name": "tickets", "ordered": true })] {
+            assert!(node.client().post("/api/v1/namespaces", &namespace).await.status.is_success());
+        }
+        draw(&node.client(), 1).await;
+        nodes.push((node, address));
+    }
+    nodes.try_into().ok().unwrap()
+}
+
+/// Starts HAProxy, and returns its address.
+async fn balance(cluster: &Cluster, nodes: &[(Program, String); 2]) -> (Child, String) {
+    let address = free_address();
+    let mut written = commands("ids/redis-protocol.md", "haproxy").replace("bind :6379", &format!("bind {address}"));
+    for (name, (node, resp)) in ["a", "b"].iter().zip(nodes) {
+        let admin_port = node.admin.rsplit(':').next().unwrap();
+        written = written.replace(&format!("{name}:6380 port 9464"), &format!("{resp} port {admin_port}"));
+    }
+    shell(&written.replace("server c c:6380 port 9464\n", ""), cluster.dir.path(), &[]).await;
+    let haproxy =
+        quiet(Command::new("/usr/sbin/haproxy").args(["-db", "-f", "haproxy.cfg"]).current_dir(cluster.dir.path()));
+    eventually("HAProxy listens", || async { RespClient::connect(&address).await.is_some() }).await;
+    (haproxy, address)
+}
+
+/// Behaves like a Redis library: it connects again only if its connection is closed. Returns the errors until an ID.
+async fn errors_until_an_id(client: &mut RespClient, address: &str, key: &str) -> Vec<String> {
+    let (mut errors, mut pace) = (Vec::new(), interval(Duration::from_millis(100)));
+    loop {
+        match client.ask("INCR tickets").await {
+            id if id.starts_with(':') => return errors,
+            closed if closed.is_empty() => *client = RespClient::signed_in(address, key).await.unwrap(),
+            error => errors.push(error),
+        }
+        pace.tick().await;
+    }
+}
+
+#[tokio::test]
+async fn clients_leave_a_node_that_is_cut_off_or_frozen() {
+    let cluster = start().await;
+    let nodes = serve(&cluster).await;
+    let (_haproxy, address) = balance(&cluster, &nodes).await;
+    let key = &nodes[0].0.key;
+    for is_frozen in [true, false] {
+        // Round robin gives each node one of them.
+        let mut clients = Vec::new();
+        for _ in 0..2 {
+            clients.push(RespClient::signed_in(&address, key).await.unwrap());
+        }
+        if is_frozen {
+            nodes[1].0.signal("STOP").await;
+        } else {
+            set_cut(&cluster, &[SICK], &[1, 2, 3], true);
+        }
+        let mut errors = Vec::new();
+        for client in &mut clients {
+            errors.extend(timeout(DEADLINE, errors_until_an_id(client, &address, key)).await.unwrap());
+        }
+        assert!(
+            errors.iter().all(|error| error.starts_with("-LOADING")) && errors.is_empty() == is_frozen,
+            "{errors:?}"
+        );
+        if is_frozen {
+            nodes[1].0.signal("CONT").await;
+            let commands =
+                async || nodes[1].0.admin_client().sample::<u64>("stint_resp_commands_total{outcome=\"ok\"}").await;
+            let before = commands().await;
+            eventually("HAProxy uses the node again", || async {
+                RespClient::signed_in(&address, key).await.is_some() && commands().await > before.map(|ok| ok + 1)
+            })
+            .await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_loading_after_five_seconds_without_an_id_closes_and_never_inside_a_transaction() {
+    let cluster = start().await;
+    let [(node, address), _] = serve(&cluster).await;
+    let connect = async || RespClient::signed_in(&address, &node.key).await.unwrap();
+    let (mut idle, mut mixed, mut open) = (connect().await, connect().await, connect().await);
+    set_cut(&cluster, &[SICK], &[1, 2, 3], true);
+    let loading = async |client: &mut RespClient| assert!(client.ask("INCR tickets").await.starts_with("-LOADING"));
+    tokio::join!(loading(&mut idle), loading(&mut mixed), loading(&mut open));
+    let (began, mut pace) = (Instant::now(), interval(Duration::from_millis(200)));
+    while began.elapsed() < Duration::from_millis(5_100) {
+        assert!(mixed.number("INCR orders").await.is_some());
+        loading(&mut mixed).await;
+        pace.tick().await;
+    }
+    assert_eq!([idle.ask("PING").await, mixed.ask("PING").await], ["+PONG", "+PONG"]);
+
+    open.send(b"INCR tickets\r\nMULTI\r\n").await;
+    assert!(open.answer().await.starts_with("-LOADING"));
+    assert_eq!([open.answer().await, open.ask("INCR tickets").await], ["+OK", "+QUEUED"]);
+    assert!(open.ask("EXEC").await.starts_with("*1 -LOADING"));
+    assert_eq!(open.answer().await, "", "the connection is closed");
+
+    idle.send(b"INCR tickets\r\nPING\r\n").await;
+    assert!(idle.answer().await.starts_with("-LOADING"));
+    assert_eq!([idle.answer().await, idle.answer().await], ["+PONG", ""]);
+    let abandoned = "stint_requests_abandoned_total{use=\"ids\",port=\"resp\"}";
+    assert_eq!(node.admin_client().sample(abandoned).await, Some(0));
+}
