@@ -192,8 +192,7 @@ async fn an_address_that_moves_gives_no_answer(fleet: &Fleet, rebuilt: &Postgres
     assert_eq!(followed(&node.client(), "second-link").await, KEPT);
     eventually("the doctor names the replica", || async {
         assert_eq!(node.client().get("/no-such-link").await.status, 404);
-        // The words differ if the health check was between two statements, and has lost its connection too.
-        diagnosis(&node).await.contains("has forked")
+        diagnosis(&node).await.contains("leads to a server that has forked")
     })
     .await;
 }

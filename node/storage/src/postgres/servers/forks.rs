@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::Servers;
 use super::check::Progress;
+use super::rotation::OWN_ANSWER;
 use crate::postgres::connection::{code, fetch_unless_locked};
 
 /// Selects a server's [`TimelineRecord`].
@@ -123,6 +124,7 @@ impl Servers {
         let is_own = record == Some(&*state.record.0) && seen.ahead.is_none();
         if !is_own && state.current.is_some() {
             seen.pool.iter().for_each(super::Pool::report_silence);
+            seen.failed_lookups.failed(OWN_ANSWER, OtherTimeline.to_string());
             return Err(OtherTimeline);
         }
         Ok(is_own)

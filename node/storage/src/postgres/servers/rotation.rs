@@ -13,6 +13,9 @@ use tokio::sync::oneshot;
 use super::Servers;
 
 const LOOKUP: Work<'static> = Work { purpose: Purpose::Background, method: "", name: "look up links" };
+/// Answers of another timeline are counted apart. Each replaces the connections, so the next lookup often times out,
+/// and that error would hide the cause.
+pub(super) const OWN_ANSWER: Work<'static> = Work { name: "answer from the primary's timeline", ..LOOKUP };
 
 /// A replica in the rotation.
 #[derive(Clone, Debug)]
@@ -41,7 +44,7 @@ impl ReadReplica {
     /// Records the outcome of a lookup for the diagnosis.
     pub(in crate::postgres) fn note_lookup<T>(&self, outcome: &Result<T, StoreError>) {
         match outcome {
-            Ok(_) => self.failed_lookups.succeeded(LOOKUP),
+            Ok(_) => [LOOKUP, OWN_ANSWER].into_iter().for_each(|work| self.failed_lookups.succeeded(work)),
             Err(error) => self.failed_lookups.failed(LOOKUP, Chain(error).to_string()),
         }
     }
@@ -95,7 +98,8 @@ impl Servers {
     /// A warning for each replica that passes its health checks, but whose lookups keep failing or timing out.
     pub(super) fn failing_replicas(&self) -> Vec<Warning> {
         let warning = |replica: &ReadReplica| {
-            let error = replica.failed_lookups.failing().pop()?.last_error;
+            let error =
+                replica.failed_lookups.failing().into_iter().max_by_key(|it| it.name == OWN_ANSWER.name)?.last_error;
             let server = &self.tracker.servers[replica.index].name;
             Some(Warning::new(
                 format!("lookups on the replica {server} keep failing, which delays redirects ({error})"),
