@@ -43,7 +43,7 @@ pub(crate) enum Defect {
     FallingIds,
     /// The Redis port counts by itself, far below the IDs of HTTP.
     RedisPortIsBehind,
-    /// Every second request that follows a link or draws IDs is refused as overloaded.
+    /// Half of the requests that follow a link or draw IDs are refused as overloaded.
     RefusesHalf,
     /// No link can be followed.
     LosesLinks,

@@ -46,7 +46,8 @@ fn settings(memory: &mut Memory, name: &str) -> Option<Value> {
 /// The first of `count` new counters, or `None` if the request is refused.
 fn counters(defect: Defect, memory: &mut Memory, count: u64) -> Option<u64> {
     memory.requests += 1;
-    if defect == Defect::RefusesHalf && memory.requests.is_multiple_of(2) {
+    // In pairs, so that two ports that take turns both get refusals.
+    if defect == Defect::RefusesHalf && memory.requests % 4 >= 2 {
         return None;
     }
     if defect == Defect::IdTwice && memory.requests.is_multiple_of(10) {
