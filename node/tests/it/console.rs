@@ -4,6 +4,7 @@ mod access;
 mod bounds;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use html_escape::decode_html_entities;
 use serde_json::{Value, json};
@@ -179,4 +180,31 @@ async fn stint_dev_links_to_ids_only_on_a_loopback_address() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(dir.path()).await;
     assert!(program.banner.contains(&format!("  IDs       {}/ui/ids\n", program.base)), "{}", program.banner);
+}
+
+#[tokio::test]
+async fn a_dead_leaders_lane_keeps_its_mark_while_nobody_leads() {
+    let trio = Trio::new();
+    let members = trio.start_all().await;
+    create_orders(&trio.client(0)).await;
+    for index in 0..3 {
+        draw(&trio.client(index), 1).await;
+    }
+    let leader = trio.leader(0).await.unwrap();
+    let browser = Browser::signed_in(&trio.client((leader + 1) % 3), KEY).await;
+    let lane = async || {
+        let page = browser.open(ORDERS).await;
+        let rest = page.text().split_once(&format!("<strong>Member {}</strong>", leader + 1))?.1.to_owned();
+        Some(rest.split_once("</p>")?.0.to_owned())
+    };
+    eventually("the leader's lane", || async { lane().await.is_some() }).await;
+    // Without a majority, the election lasts for as long as the test needs.
+    members[leader].signal("KILL").await;
+    members[(leader + 2) % 3].signal("KILL").await;
+    eventually("the mark", || async { lane().await.is_some_and(|lane| lane.contains("no answer")) }).await;
+    let (began, mut pace) = (tokio::time::Instant::now(), tokio::time::interval(Duration::from_millis(100)));
+    while pace.tick().await < began + Duration::from_secs(3) {
+        let lane = lane().await.unwrap();
+        assert!(lane.contains("no answer"), "{lane}");
+    }
 }

@@ -86,11 +86,15 @@ impl Group {
     pub(crate) async fn leaders_answer(&self, path: &'static str, question: Bytes) -> Option<Incoming> {
         let (leader, member) = self.other_leader()?;
         let peer = self.peers.peer(leader, &member);
-        tokio::select! {
+        let answer = tokio::select! {
             biased;
             answer = peer.stream(path, question, self.scaled(LEADER_TIMEOUT)) => answer,
             () = self.leader_replaced(leader) => None,
+        };
+        if answer.is_none() {
+            *self.survey.silent_leader.lock() = Some(leader);
         }
+        answer
     }
 
     /// One namespace, as this member knows it.
@@ -159,8 +163,10 @@ impl Group {
         condition.has_working_leader = Some(self.working_leader().is_some());
         condition.ordered_window = Some(self.proposer.windows.lock().largest);
         let answering: Vec<_> = self.survey.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();
-        condition.unreachable =
-            status.members.iter().map(|it| it.node_id).filter(|it| !answering.contains(it)).collect();
+        // During the election that follows a leader's death, its last poll is still current.
+        let silent_leader = *self.survey.silent_leader.lock();
+        let is_silent = |member: &NodeId| !answering.contains(member) || silent_leader == Some(*member);
+        condition.unreachable = status.members.iter().map(|it| it.node_id).filter(is_silent).collect();
         (status, condition)
     }
 

@@ -42,6 +42,8 @@ pub(super) struct Survey {
     /// The last answer of each member, and the monotonic time of its arrival.
     last: Mutex<BTreeMap<NodeId, (Hello, Duration)>>,
     pub(super) round_trips: RoundTrips,
+    /// A leader that has left a query unanswered, until it answers a poll.
+    pub(super) silent_leader: Mutex<Option<NodeId>>,
 }
 
 /// The latest time that a majority of the voters has reached.
@@ -54,7 +56,16 @@ pub(super) struct MajorityTime {
 
 impl Survey {
     pub(super) fn new(node_id: NodeId, raft: Raft, state: StateMachine, peers: Peers, clock: Arc<dyn Clock>) -> Self {
-        Self { node_id, raft, state, peers, clock, last: Mutex::default(), round_trips: RoundTrips::default() }
+        Self {
+            node_id,
+            raft,
+            state,
+            peers,
+            clock,
+            last: Mutex::default(),
+            round_trips: RoundTrips::default(),
+            silent_leader: Mutex::default(),
+        }
     }
 
     /// Polls all other members for their [`Hello`], and stores the answers.
@@ -84,6 +95,7 @@ impl Survey {
         if let Some(hello) = &hello {
             self.last.lock().insert(node_id, (hello.clone(), arrived));
             self.round_trips.note(node_id, arrived.saturating_sub(asked));
+            self.silent_leader.lock().take_if(|silent| *silent == node_id);
         }
         (node_id, hello)
     }

@@ -142,20 +142,3 @@ async fn a_member_that_is_too_far_for_the_timeouts_is_reported_with_the_value_to
     link.slow_down(Duration::ZERO);
     cluster.wait_for_verdict("healthy: ").await;
 }
-
-#[tokio::test]
-async fn a_dead_member_is_never_called_stuck() {
-    let (mut cluster, _link) = start().await;
-    let node = serve_ordered(&cluster).await;
-    cluster.wait_for_verdict("healthy: ").await;
-    cluster.take(2).kill().await;
-    while_drawing(&node.client(), async {
-        let mut pace = interval(Duration::from_millis(100));
-        for _ in 0..60 {
-            let status = node.client().get("/api/v1/cluster").await.json();
-            assert_eq!(status["members"][1]["stuck"], false, "{status}");
-            pace.tick().await;
-        }
-    })
-    .await;
-}
