@@ -365,8 +365,8 @@ pub struct Condition {
     /// The prefixes of the patterns, such as `tickets.*`, that create compact namespaces, which never skip IDs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub compact_patterns: BTreeSet<NamespaceName>,
-    /// The members that haven't answered this member for some seconds. Unlike their lag, this is known without a
-    /// leader.
+    /// The members that haven't answered this member for some seconds, and a leader that has just left a query
+    /// unanswered. Unlike their lag, this is known without a leader.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unreachable: BTreeSet<u64>,
     /// Whether there is a leader that this member can call, and whose commits aren't known to be stuck.

@@ -101,12 +101,13 @@ async fn a_far_leader_hands_over_to_the_member_with_the_highest_priority() {
     link.slow_down(Duration::from_millis(40));
     cluster.addresses.insert(3, format!("127.0.0.1:{}", link.port()));
     cluster.start(3, &["--bootstrap", "--listen", &own]).await;
+    // Member 3 may win the first election, and then the wait begins before the transfer below.
+    let began = Instant::now();
     for (member, priority) in [(1, "1"), (2, "2")] {
         cluster.start_with(member, &[setting("LEADER_PRIORITY", priority)]).await;
     }
     assert!(cluster.wait_for_verdict("healthy: ").await.contains("priority 2"));
     let node = serve_ordered(&cluster).await;
-    let began = Instant::now();
     let notes = transfer(&cluster, 3).await;
     assert!(notes.contains("node 2 has a higher cluster.leader_priority"), "{notes}");
     let has_moved = async || (leadership(&cluster).await.0 == 2).then_some(());
