@@ -33,6 +33,7 @@ pub mod remote;
 pub mod rpc;
 pub mod server;
 pub mod state_machine;
+mod time;
 mod trail;
 pub mod transport;
 mod trial;

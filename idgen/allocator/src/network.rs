@@ -27,6 +27,7 @@ use super::channel::{CallError, Channel};
 use super::elections::Elections;
 use super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::rpc::{CONFIRMED, Caller, Hello, Incarnation, JoinRequest, path, put};
+use super::time::milliseconds;
 use super::trail::Position;
 use super::transport::{Connection, Connections, Dial, RoundTrip};
 use super::types::{LogId, Member, NodeId, Snapshot, TypeConfig, Vote};
@@ -230,7 +231,7 @@ impl Peer {
     fn log_snapshot(&self, snapshot: &Snapshot, elapsed: Duration, error: Option<&RPCError<TypeConfig>>) {
         let (member, bytes) = (self.node_id, snapshot.snapshot.len());
         let index = snapshot.meta.last_log_id.map(|id| id.index);
-        let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
+        let elapsed_ms = milliseconds(elapsed);
         let mut failures = self.peers.0.failed_snapshots.lock();
         let Some(error) = error else {
             let failed_before = failures.remove(&member);
@@ -310,7 +311,8 @@ impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let (request, began) = (SnapshotRequest { vote, snapshot }, Instant::now());
+        let request = SnapshotRequest { vote, snapshot };
+        let began = Instant::now();
         let answer = tokio::select! {
             closed = cancel => return Err(closed.into()),
             answer = self.to.raft(path::SNAPSHOT, &request, option.soft_ttl()) => answer,

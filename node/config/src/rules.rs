@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use stint_model::ports::coordination::Condition;
 use url::{Position, Url};
 
 use super::Config;
@@ -52,7 +53,9 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     let is_own = ids.warm.iter().any(|name| name.is_links() || name.is_snowflake());
     check("ids.warm", is_own, &"can't contain `links` or `snowflake`: nodes prepare these by themselves");
     check("cluster.node_id", cluster.node_id == 0, &"must be at least 1");
-    check("cluster.round_trip", cluster.round_trip.get().as_millis() > 500, &"must be at most 500ms");
+    let most_ms = Condition::MAX_ROUND_TRIP_MS;
+    let is_too_long = cluster.round_trip.get().as_millis() > u128::from(most_ms);
+    check("cluster.round_trip", is_too_long, &format!("must be at most {most_ms}ms"));
     check("cluster.ordered_window", cluster.ordered_window > 1_000_000, &"must be at most 1000000");
     check("cluster.data_dir", cluster.data_dir.as_os_str().is_empty(), &"must name a directory");
     for (index, peer) in cluster.peers.iter().enumerate() {

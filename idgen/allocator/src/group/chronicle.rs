@@ -52,7 +52,3 @@ impl Group {
         })
     }
 }
-
-fn milliseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}

@@ -20,6 +20,7 @@ use super::leader::{CONTACT_TIMEOUT, silence};
 use crate::ports::coordination::{
     Activity, Availability, ClusterStatus, Condition, Listed, MemberStatus, NamespaceReport, NamespaceStatus,
 };
+use crate::time::milliseconds;
 use crate::trail::Progress;
 
 /// How long the leader may take to answer. Nodes wait for 500 ms before they ask another member.
@@ -232,7 +233,7 @@ impl Availability for Group {
 fn silence_ms(metrics: &RaftMetrics<TypeConfig>, timeout: Duration) -> BTreeMap<NodeId, u64> {
     let silent = |(&node_id, _): (&NodeId, &Member)| {
         let silence = silence(metrics, node_id).filter(|silence| *silence >= timeout)?;
-        (node_id != metrics.id).then(|| (node_id, u64::try_from(silence.as_millis()).unwrap_or(u64::MAX)))
+        (node_id != metrics.id).then(|| (node_id, milliseconds(silence)))
     };
     metrics.membership_config.nodes().filter_map(silent).collect()
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::milliseconds;
 use crate::disk::STALLED_AFTER;
 use crate::ports::throttle::Throttle;
+use crate::time::milliseconds;
 
 /// The limit of the alert `StintAllocatorSlow`.
 pub(in crate::group) const SLOW_WRITE: Duration = Duration::from_millis(140);

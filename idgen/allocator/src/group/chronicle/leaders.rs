@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use super::{START_PATIENCE, milliseconds};
+use super::START_PATIENCE;
 use crate::ports::throttle::Throttle;
+use crate::time::milliseconds;
 use crate::types::NodeId;
 
 /// The leader with which this member has contact.

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{START_PATIENCE, milliseconds};
+use super::START_PATIENCE;
 use crate::ports::throttle::Throttle;
+use crate::time::milliseconds;
 use crate::types::NodeId;
 
 /// A member is silent after this many polls without an answer, which span at least [`SILENT_AFTER`]. Time alone isn't

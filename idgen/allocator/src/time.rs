@@ -1,0 +1,7 @@
+//! Converts times for the log and the status.
+
+use std::time::Duration;
+
+pub(crate) fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
