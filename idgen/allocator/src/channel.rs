@@ -11,7 +11,7 @@ mod large;
 use std::future::pending;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -148,6 +148,10 @@ struct Lanes {
     large: Mutex<Option<DialOutcome>>,
     /// How many bytes of a large request the link has last taken at once without a delay. 0 if that is unknown.
     piece_size: AtomicUsize,
+    /// How many connections for large calls were attempted since one last gave an answer.
+    unanswered_large_dials: AtomicUsize,
+    /// Whether a background task is testing the connection for large calls.
+    is_probing: AtomicBool,
 }
 
 type RequestBody = Either<Full<Bytes>, large::Pieces>;
@@ -213,14 +217,20 @@ impl Channel {
         within: Duration,
     ) -> Result<Response<Incoming>, CallError> {
         let lane = Lane::of(path, &body);
+        if lane == Lane::Large && self.must_use_small_connection(path) {
+            self.probe_large_connection(headers.clone());
+            return Box::pin(self.upload(Lane::Small, path, headers, body, within)).await;
+        }
         if lane == Lane::Large && body.len() > self.piece_size() {
-            return Box::pin(self.upload(path, headers, body, within)).await;
+            return Box::pin(self.upload(lane, path, headers, body, within)).await;
         }
         let answered = timeout(within, async {
             let request = self.request(path, headers, Either::Left(Full::new(body)))?;
             self.connect(lane).await?.send_request(request).await.map_err(|error| self.broken(error))
         });
-        answered.await.unwrap_or_else(|_| Err(self.silent(within)))
+        let answer = answered.await.map_err(|_| self.silent(within))??;
+        self.note_answer(lane);
+        Ok(answer)
     }
 
     /// Checks whether the TLS settings of this process and the server fit together, and says why not.
@@ -251,7 +261,10 @@ impl Channel {
             // Whatever has ended this connection may have hit the other one too, which would take longer to notice.
             Lane::Small if last.is_some() => self.forget_large_connection(),
             Lane::Small => {}
-            Lane::Large => self.forget_piece_size(),
+            Lane::Large => {
+                self.forget_piece_size();
+                self.lanes.unanswered_large_dials.fetch_add(1, Ordering::Relaxed);
+            }
         }
         let (outcome, dial) = watch::channel(None);
         let channel = self.clone();

@@ -3,6 +3,10 @@
 //! They have their own connection, so that no heartbeat, ping or request for IDs waits behind a packet that they have
 //! lost. They also keep few bytes in flight, because on a slow link, both connections wait in the same router's queue.
 //!
+//! The second connection is opened only when it is needed, and by then new connections may fail while the first one still
+//! works: a firewall's connection table may be full, or a process may have no file descriptor left. A follower could
+//! then never catch up. So after a few failed attempts, log entries and snapshots go over the first connection instead.
+//!
 //! Guarantee: a large call goes on for as long as its bytes move, and ends some seconds after they have stopped.
 
 use std::convert::Infallible;
@@ -37,6 +41,8 @@ const ANSWER_WINDOW: u32 = 32 << 10;
 const TARGET_DELAY: Duration = Duration::from_millis(50);
 /// Lets hyper write a piece before the call that must follow it.
 const HEAD_START: Duration = Duration::from_millis(1);
+/// After this many new connections for large calls have given no answer, the log goes over the other connection.
+const MAX_UNANSWERED_DIALS: usize = 3;
 
 /// The body of a request that is sent in pieces.
 pub(super) type Pieces = UnsyncBoxBody<Bytes, Infallible>;
@@ -70,16 +76,50 @@ impl Channel {
         self.forget_piece_size();
     }
 
+    /// Whether this large call must share the connection for small calls, because its own can't be opened.
+    ///
+    /// Only requests can be sent in small pieces there. A large answer, such as a status, would delay heartbeats.
+    pub(super) fn must_use_small_connection(&self, path: &str) -> bool {
+        let carries_log = matches!(path, path::APPEND | path::SNAPSHOT);
+        carries_log && self.lanes.unanswered_large_dials.load(Ordering::Relaxed) >= MAX_UNANSWERED_DIALS
+    }
+
+    /// Records that a connection works. Opening it proves too little, because a proxy accepts connections that it
+    /// can't pass on.
+    pub(super) fn note_answer(&self, lane: Lane) {
+        if lane == Lane::Large {
+            self.lanes.unanswered_large_dials.store(0, Ordering::Relaxed);
+        }
+    }
+
+    /// Tests the connection for large calls in the background, so that the log returns to it once it works.
+    pub(super) fn probe_large_connection(&self, headers: HeaderMap) {
+        if self.lanes.is_probing.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let channel = self.clone();
+        self.connections.spawn(async move {
+            // This needs no timeout: connecting has one, and pings end a connection that stays silent.
+            if let Ok(mut connection) = channel.connect(Lane::Large).await
+                && channel.greet(&mut connection, headers).await.is_ok()
+            {
+                channel.note_answer(Lane::Large);
+            }
+            channel.lanes.is_probing.store(false, Ordering::Relaxed);
+        });
+    }
+
     /// Sends a request piece by piece, and waits until its answer begins. Each piece may take `within`, and so may the
     /// answer.
     pub(super) async fn upload(
         &self,
+        lane: Lane,
         path: &'static str,
         headers: HeaderMap,
         body: Bytes,
         within: Duration,
     ) -> Result<Response<Incoming>, CallError> {
-        let mut connection = self.connect(Lane::Large).await?;
+        let mut connection = self.connect(lane).await?;
         let (pieces, mut queued) = mpsc::channel(1);
         let frames = stream::poll_fn(move |cx| queued.poll_recv(cx).map(|next| next.map(Frame::data).map(Ok)));
         let mut request = self.request(path, headers.clone(), Either::Right(StreamBody::new(frames).boxed_unsync()))?;
@@ -87,7 +127,7 @@ impl Channel {
         request.headers_mut().insert(CONTENT_LENGTH, body.len().into());
         let answer = connection.send_request(request);
         let sending = async {
-            self.send_pieces(connection, &headers, body, pieces, within).await?;
+            self.send_pieces(lane, connection, &headers, body, pieces, within).await?;
             sleep(within).await;
             Err(self.silent(within))
         };
@@ -101,6 +141,7 @@ impl Channel {
     /// Sends each piece once the one before it has arrived.
     async fn send_pieces(
         &self,
+        lane: Lane,
         mut connection: Sender,
         headers: &HeaderMap,
         mut body: Bytes,
@@ -113,8 +154,10 @@ impl Channel {
             answered.map_err(|_| self.silent(within))?.map(|()| began.elapsed())
         };
         let round_trip = time_call().await?;
+        self.note_answer(lane);
         loop {
-            let size = self.piece_size();
+            // On the connection for small calls, each piece holds up heartbeats, so pieces don't grow there.
+            let size = if lane == Lane::Large { self.piece_size() } else { MIN_PIECE };
             let queued = timeout(within, pieces.send(body.split_to(size.min(body.len())))).await;
             // The queue is closed if the server has answered early, as with a refusal.
             if queued.map_err(|_| self.silent(within))?.is_err() || body.is_empty() {
@@ -122,7 +165,9 @@ impl Channel {
             }
             sleep(HEAD_START).await;
             let delay = time_call().await?.saturating_sub(round_trip);
-            self.lanes.piece_size.store(next_piece_size(size, delay, round_trip), Ordering::Relaxed);
+            if lane == Lane::Large {
+                self.lanes.piece_size.store(next_piece_size(size, delay, round_trip), Ordering::Relaxed);
+            }
         }
     }
 

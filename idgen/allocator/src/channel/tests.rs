@@ -227,3 +227,30 @@ async fn a_large_call_ends_once_its_bytes_stop() {
     });
     assert!(matches!(ended, Ok(Err(CallError::Silent { .. }))), "{ended:?}");
 }
+
+#[tokio::test]
+async fn the_log_takes_the_first_connection_while_new_ones_fail_and_returns_to_the_second() {
+    let (server, direct, _tasks) = served().await;
+    let port = direct.address().rsplit(':').next().unwrap().parse().unwrap();
+    let link = TcpProxy::to(port).await;
+    let channel = Channel::new(&format!("127.0.0.1:{}", link.port()), Arc::new(TcpDialer), Connections::default());
+    let entries = Bytes::from(vec![7; 100_000]);
+    let send = async |path| channel.call(path, HeaderMap::new(), entries.clone(), DEADLINE).await;
+    say(&channel, "yes", DEADLINE).await.unwrap();
+
+    // Nothing listens on port 1.
+    link.move_to(1);
+    assert!(send(path::APPEND).await.is_err(), "one failure may be an accident");
+    eventually("the entries arrive", || async { send(path::APPEND).await.is_ok() }).await;
+    assert!(*send(path::SNAPSHOT).await.unwrap().body() == entries);
+    assert!(send(path::STATUS).await.is_err(), "its answer could hold up heartbeats");
+    assert_eq!(server.accepted.load(Ordering::Relaxed), 1);
+
+    link.move_to(port);
+    eventually("the second connection is used again", || async {
+        send(path::APPEND).await.unwrap();
+        !channel.must_use_small_connection(path::APPEND)
+    })
+    .await;
+    assert_eq!(server.accepted.load(Ordering::Relaxed), 2);
+}
