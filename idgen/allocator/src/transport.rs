@@ -98,9 +98,9 @@ impl RoundTrip {
         timeout.mul_f64(self.0.div_duration_f64(Self::NEARBY).max(1.0))
     }
 
-    /// By how much [`Self::scale`] stretches a timeout, rounded down.
+    /// By how much [`Self::scale`] stretches a timeout, rounded up.
     pub(crate) fn whole_factor(self) -> u32 {
-        u32::try_from(self.allowed().as_millis() / Self::NEARBY.as_millis()).unwrap_or(u32::MAX)
+        u32::try_from(self.allowed().as_millis().div_ceil(Self::NEARBY.as_millis())).unwrap_or(u32::MAX)
     }
 
     /// The round trip that the stretched timeouts fit.
