@@ -291,7 +291,9 @@ impl Group {
             }
             self.proposer.close().await;
             self.disk.close().await;
-            self.renew_original().await;
+            if let Err(error) = self.renew_original().await {
+                upkeep::warn_of_stale_marker(&error);
+            }
         };
         if tokio::time::timeout(STOP_TIMEOUT, stop).await.is_err() {
             let waited_ms = self.disk.waiting().as_millis();

@@ -1,14 +1,19 @@
-//! What every member does once a second, also in a group of one.
+//! Periodic maintenance, which runs even in a single-member group. Once a second, it tracks whether the members' clocks
+//! agree, and how long the oldest uncommitted entry has waited. After writes, it also renews the marker file that
+//! reveals a restored backup.
 
+use std::io;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::Group;
 use crate::ports::error_chain::Chain;
 use crate::rpc::Standing;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The pause between two warnings about the marker file. A renewal that fails usually fails again after each write.
+const WARNING_INTERVAL: Duration = Duration::from_mins(10);
 
 impl Group {
     /// Watches the clocks and the commits, and after writes recreates the marker file that detects restored backups;
@@ -16,24 +21,29 @@ impl Group {
     /// [`AllocatorMember`](crate::member::AllocatorMember) includes it.
     pub async fn keep_up(&self) {
         let mut marked = 0;
+        let mut next_warning = Instant::now();
         loop {
             sleep(INTERVAL).await;
             self.proposer.stamps.observe(self.survey.time());
             self.proposer.uncommitted_for();
             let written = self.disk.entries_written();
-            if std::mem::replace(&mut marked, written) != written {
-                self.renew_original().await;
+            if std::mem::replace(&mut marked, written) != written
+                && let Err(error) = self.renew_original().await
+                && Instant::now() >= next_warning
+            {
+                warn_of_stale_marker(&error);
+                next_warning = Instant::now() + WARNING_INTERVAL;
             }
         }
     }
 
     /// Recreates the data directory's marker file, so that the restore of any earlier backup is detected, even in
     /// place.
-    pub(super) async fn renew_original(&self) {
-        if self.standing() == Standing::Whole
-            && let Err(error) = self.disk.renew_original().await
-        {
-            tracing::warn!(error = %Chain(&error), "can't renew raft/original: after a restore, use --repair-ids");
-        }
+    pub(super) async fn renew_original(&self) -> io::Result<()> {
+        if self.standing() == Standing::Whole { self.disk.renew_original().await } else { Ok(()) }
     }
+}
+
+pub(super) fn warn_of_stale_marker(error: &io::Error) {
+    tracing::warn!(error = %Chain(error), "can't renew raft/original: after a restore, use --repair-ids");
 }
