@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Group;
 use super::quorum::has_majority;
+use super::survey::CURRENT_FOR;
 use crate::disk::STALLED_AFTER;
 use crate::rpc::{Hello, Refusal, RefusalKind};
 use crate::types::{NodeId, TypeConfig};
@@ -55,10 +56,15 @@ impl Group {
     }
 
     /// Refuses the heartbeats of a leader that a majority can't connect to, so that they elect another one.
+    ///
+    /// Raft alone would keep such a leader, because its own calls still get through. But no node could send it a
+    /// command, so no IDs would be granted until somebody repairs the network.
     pub(crate) fn check_can_call(&self, leader: NodeId) -> Result<(), Refusal> {
         if self.cannot_call() == Some(leader) {
-            let mut cut_off = self.others(|hello| hello.cannot_call == Some(leader));
-            cut_off.insert(self.identity.node_id);
+            let own = self.identity.node_id;
+            let settled_after = self.scaled(CURRENT_FOR);
+            let mut cut_off = self.others(|hello| is_cut_off(hello, leader, own, settled_after));
+            cut_off.insert(own);
             if self.can_elect(&cut_off) {
                 return Err(Refusal::new(RefusalKind::Unavailable, "most members can't connect to this leader"));
             }
@@ -87,5 +93,37 @@ impl Group {
                 outcome => return outcome.map_err(|error| error.to_string()),
             }
         }
+    }
+}
+
+/// Whether the member that has sent `hello` to the member `own` can't connect to `leader`.
+///
+/// Usually the member says so in `cannot_call`. But if the leader can't reach the member either, the member may never
+/// have learned who leads. It then only shows that it reaches `own` and not the leader. That is also true for a moment
+/// after any start, while its connections are being opened, so it counts only once the member has run for
+/// `settled_after`.
+fn is_cut_off(hello: &Hello, leader: NodeId, own: NodeId, settled_after: Duration) -> bool {
+    let misses_leader = hello.healthy_peers.contains(&own) && !hello.healthy_peers.contains(&leader);
+    hello.cannot_call == Some(leader) || (misses_leader && hello.uptime >= settled_after)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_member_that_has_just_started_does_not_count_against_the_leader() {
+        let (leader, own) = (1, 2);
+        let counts = |uptime_s, peers: &[NodeId]| {
+            let uptime = Duration::from_secs(uptime_s);
+            let hello = json!({ "node_id": 3, "incarnation": "", "uptime": uptime, "healthy_peers": peers });
+            is_cut_off(&serde_json::from_value(hello).unwrap(), leader, own, CURRENT_FOR)
+        };
+        assert!(counts(3, &[own]));
+        assert!(!counts(2, &[own]), "its connection to the leader may still be opening");
+        assert!(!counts(3, &[leader, own]));
+        assert!(!counts(3, &[]), "it reaches nobody, so the fault is its own");
     }
 }

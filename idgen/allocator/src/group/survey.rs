@@ -26,7 +26,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
 /// The local clock is used if it is this close to the majority's time, because network delay skews remote readings.
 const PRECISION_MS: u64 = 500;
 /// After this time, a member's answer to a poll is stale.
-const CURRENT_FOR: Duration = Duration::from_secs(3);
+pub(super) const CURRENT_FOR: Duration = Duration::from_secs(3);
 
 /// The answer of each other member, or `None` if it gave none.
 pub(super) type Answers = BTreeMap<NodeId, Option<Hello>>;
@@ -132,7 +132,12 @@ impl Survey {
 
     /// The members' last answers, unless they are stale.
     pub(super) fn current(&self) -> Vec<Hello> {
-        let (now, limit) = (self.clock.monotonic(), self.peers.round_trip().scale(CURRENT_FOR));
+        self.answered_within(self.peers.round_trip().scale(CURRENT_FOR))
+    }
+
+    /// The members' last answers, unless they are older than `limit`.
+    pub(super) fn answered_within(&self, limit: Duration) -> Vec<Hello> {
+        let now = self.clock.monotonic();
         self.last
             .lock()
             .values()

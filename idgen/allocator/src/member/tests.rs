@@ -95,6 +95,24 @@ async fn a_client_doesnt_keep_trying_a_leader_that_only_the_others_can_reach() {
     cluster.stop().await;
 }
 
+#[tokio::test]
+async fn a_leader_that_nobody_can_call_is_replaced_although_one_member_has_never_heard_of_it() {
+    let mut cluster = TestCluster::found(3).await;
+    cluster.holder().submit(create_links()).await.unwrap();
+    let follower = cluster.leader().await;
+    let leader = follower % 3 + 1;
+    let uninformed = leader % 3 + 1;
+    cluster.stop_node(uninformed).await;
+    cluster.holder().change_members(MemberChange::Transfer { to: Some(leader) }).await.unwrap();
+    for (from, to) in [(follower, leader), (uninformed, leader), (leader, uninformed)] {
+        cluster.silence_calls(from, to);
+    }
+    cluster.start_node(uninformed, false);
+    let holder = cluster.holder_cut_off_from(leader);
+    granted(wait_for("a grant", async || holder.submit(grant(1, 1)).await.ok()).await);
+    cluster.stop().await;
+}
+
 /// The follower passes the change on before it can notice that the leader is silent.
 #[tokio::test]
 async fn a_silent_leader_holds_up_no_change_of_members() {

@@ -151,6 +151,11 @@ impl TestCluster {
         self.silence.add(&self.addresses[&node_id]);
     }
 
+    /// Permanently silences the calls of one node to another. Calls in the other direction still get their answers.
+    pub(super) fn silence_calls(&self, from: u64, to: u64) {
+        self.silence.add_one_way(&self.addresses[&from], &self.addresses[&to]);
+    }
+
     /// Stops a node and deletes its data.
     pub(super) async fn wipe_node(&mut self, node_id: u64) {
         self.stop_node(node_id).await;

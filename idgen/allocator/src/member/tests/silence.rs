@@ -1,6 +1,5 @@
 //! A network on which a node can become silent: data to and from this node doesn't arrive, but causes no error either.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,9 +11,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::super::super::transport::{Connection, Dial, TcpDialer};
 
-/// The addresses that are permanently silent.
+/// The connections that are permanently silent, by the address that opens them and the one that accepts them. `None`
+/// stands for any address.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Silence(Arc<Mutex<BTreeSet<String>>>);
+pub(super) struct Silence(Arc<Mutex<Vec<[Option<String>; 2]>>>);
 
 /// Opens TCP connections for the node at `own`.
 #[derive(Debug)]
@@ -31,12 +31,17 @@ struct SilenceableStream {
 
 impl Silence {
     pub(super) fn add(&self, address: &str) {
-        self.0.lock().insert(address.to_owned());
+        self.0.lock().extend([[Some(address.to_owned()), None], [None, Some(address.to_owned())]]);
+    }
+
+    /// Silences only the connections that `from` opens to `to`.
+    pub(super) fn add_one_way(&self, from: &str, to: &str) {
+        self.0.lock().push([Some(from.to_owned()), Some(to.to_owned())]);
     }
 
     fn affects(&self, ends: &[String; 2]) -> bool {
-        let silent = self.0.lock();
-        ends.iter().any(|end| silent.contains(end))
+        let fits = |(end, wanted): (&String, &Option<String>)| wanted.as_ref().is_none_or(|wanted| wanted == end);
+        self.0.lock().iter().any(|silent| ends.iter().zip(silent).all(fits))
     }
 }
 
