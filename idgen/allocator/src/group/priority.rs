@@ -115,7 +115,7 @@ impl Group {
     }
 
     /// Whether the member answers, reaches a majority, and has a disk that is fast, or about as slow as this member's.
-    fn is_well(&self, hello: &Hello) -> bool {
+    pub(super) fn is_well(&self, hello: &Hello) -> bool {
         let reached: BTreeSet<_> = hello.healthy_peers.iter().copied().chain([hello.node_id]).collect();
         self.hears(hello.node_id)
             && self.counts(hello.node_id)

@@ -78,8 +78,8 @@ impl Group {
         }
     }
 
-    /// The voter that can take over leadership: `to` if given. Otherwise it is the one with the highest priority among
-    /// those that can, and then with the most complete log.
+    /// The voter that can take over leadership: `to` if given. Otherwise it prefers a healthy voter, then the highest
+    /// priority, and then the most complete log.
     pub(super) async fn successor(&self, to: Option<NodeId>) -> Result<NodeId, MemberError> {
         let own = self.identity.node_id;
         let voters: BTreeSet<_> = self.voters().into_iter().filter(|voter| *voter != own).collect();
@@ -93,10 +93,17 @@ impl Group {
         loop {
             let answering = self.answering(asked);
             let lags = candidates.intersection(&answering).map(|&voter| (self.lag(voter), voter));
-            let best = lags.min_by_key(|&(lag, voter)| (lag > MAX_LAG, Reverse(self.priority_of(voter)), lag));
+            let polled = self.survey.current();
+            let is_sick = |voter| !polled.iter().any(|hello| hello.node_id == voter && self.is_well(hello));
+            let best =
+                lags.min_by_key(|&(lag, voter)| (lag > MAX_LAG, is_sick(voter), Reverse(self.priority_of(voter)), lag));
+            let has_healthy_candidate = !candidates.iter().copied().all(is_sick);
+            let may_wait = asked.elapsed() < self.scaled(CONTACT_TIMEOUT);
             match best {
+                // A sick voter may just have answered its heartbeat sooner than a healthy one.
+                Some((_, voter)) if is_sick(voter) && has_healthy_candidate && may_wait => sleep(POLL_INTERVAL).await,
                 Some((lag, voter)) if lag <= MAX_LAG => return Ok(voter),
-                _ if asked.elapsed() < self.scaled(CONTACT_TIMEOUT) => sleep(POLL_INTERVAL).await,
+                _ if may_wait => sleep(POLL_INTERVAL).await,
                 Some((lag, voter)) => {
                     return Err(refused(format!(
                         "node {voter} is {lag} entries behind, so node {own} remains the leader: try again when \
