@@ -77,7 +77,7 @@ pub struct RemoveArgs {
 /// `stint cluster transfer`
 #[derive(Debug, Args)]
 pub struct TransferArgs {
-    /// The new leader [default: the voter with the most complete log]
+    /// The new leader [default: a healthy voter, with the highest priority]
     #[arg(value_name = "NODE_ID", value_parser = RangedU64ValueParser::<u64>::new().range(1..))]
     pub node_id: Option<u64>,
     /// How to reach the group.
