@@ -337,7 +337,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} {{ $labels.instance }} stood still {{ $value }} times in half an hour"
           description: >-
-            Each time, its callers waited for over a second, which the metrics of requests don't show. The usual causes
+            Each time, it lost more than a second, which the metrics of requests don't show. The usual causes
             are a CPU limit, swapping, and pauses of its virtual machine.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintprocessstalls'
 

@@ -142,6 +142,7 @@ impl AllocatorMember {
             leader_priority: self.group().map_or(0, |group| group.leader_priority()),
             uptime: self.group().map(|group| group.uptime()).unwrap_or_default(),
             needed_round_trip_ms: self.group().and_then(|group| group.needed_round_trip_ms()),
+            lacks_cpu_time: self.group().is_some_and(|group| group.lacks_cpu_time()),
             free_bytes: self.group().and_then(|group| group.free_bytes()),
             write_time: self.group().map(|group| group.write_time()).unwrap_or_default(),
             cannot_call: self.group().and_then(|group| group.cannot_call()),

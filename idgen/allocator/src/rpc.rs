@@ -63,6 +63,7 @@ pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How a node describes itself to any caller, whether the node is empty or not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, whose form older members must still read")]
 pub(crate) struct Hello {
     pub(crate) node_id: NodeId,
     /// The identity of its data directory, 32 hex digits.
@@ -112,6 +113,9 @@ pub(crate) struct Hello {
     pub(crate) uptime: Duration,
     /// What its `cluster.round_trip` should be, in milliseconds, if that is too short for the other members.
     pub(crate) needed_round_trip_ms: Option<u64>,
+    /// Whether its process keeps waiting for CPU time. Not sent by older versions.
+    #[serde(default)]
+    pub(crate) lacks_cpu_time: bool,
 }
 
 /// Whether a member's data can be trusted in Raft, or how far its recovery is. `group::recovery` has the rules.

@@ -270,7 +270,7 @@ pub enum MemberChange {
     },
     /// Hands leadership to another voter.
     Transfer {
-        /// The new leader. `None` selects the voter with the most complete log.
+        /// The new leader. `None` lets the leader choose a healthy voter.
         to: Option<u64>,
     },
 }
@@ -393,6 +393,9 @@ pub struct Condition {
     /// The members' `cluster.leader_priority` when they last answered, unless that is 0.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leader_priorities: BTreeMap<u64, u32>,
+    /// The members whose processes keep waiting for CPU time, usually because of a CPU limit.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lacking_cpu_time: BTreeSet<u64>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
     #[serde(skip)]
     pub commit_error: Option<String>,

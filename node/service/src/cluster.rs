@@ -22,6 +22,7 @@ use stint_model::domain::permit::{Administer, Permit};
 use stint_model::domain::warning::Warning;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, Listed, MemberStatus};
+use stint_model::ports::error_chain::Chain;
 use stint_telemetry::failing::Failing;
 use stint_telemetry::losses::Loss;
 pub use uses::{Use, Works};
@@ -118,6 +119,8 @@ pub struct Overview {
     pub never_reached_allocators: bool,
     /// The allocators' status, if an allocator has answered. It may omit namespaces that have no problem.
     pub allocators: Option<ClusterStatus>,
+    /// Why the status is missing although the allocators work. It needs a connection of its own, which can fail alone.
+    pub status_error: Option<String>,
     /// The allocators as the node last knew them, for when none answers.
     pub last_known: Vec<Member>,
     /// The allocators' clocks and paused namespaces.
@@ -230,9 +233,17 @@ impl Overview {
         self.asked_at_ms = now_ms;
         if self.contact.is_some() {
             let (status, pools) = tokio::join!(allocator.tested_status(&Listed::Refusing), allocator.worker_pools());
-            if let Ok((status, condition)) = status {
-                self.contact = condition.commit_error.clone().map(Contact::Lost).or(self.contact);
-                (self.allocators, self.condition) = (Some(status), condition);
+            match status {
+                Ok((status, condition)) => {
+                    self.contact = condition.commit_error.clone().map(Contact::Lost).or(self.contact);
+                    self.allocators = Some(status);
+                    self.condition = condition;
+                }
+                Err(error) if self.contact == Some(Contact::Works) => {
+                    self.status_error = Some(Chain(&error).to_string());
+                }
+                // `contact` already says why no allocator answers.
+                Err(_) => {}
             }
             self.pools = pools.map(|all| all.pools).unwrap_or_default();
         }

@@ -21,6 +21,7 @@ use stint_model::ports::error_chain::Chain;
 use stint_service::health::{Allocators, Health};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool_metrics, round_trip_metrics};
+use stint_telemetry::stalls;
 
 use self::own_node::start_own_node;
 use super::api::configured_keys;
@@ -115,6 +116,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
         // These are settings of the group, which exists only once the member has joined it.
         let group = measured.joined().await;
         group.use_calendar(period_at);
+        group.use_cpu_check(stalls::lacks_cpu_time);
         group.use_ordered_window(ordered_window);
         group.use_leader_priority(leader_priority, LEADER_PRIORITY_WAIT);
         tokio::join!(group.report_condition(&gauges), group.report_round_trips(&round_trips));

@@ -32,6 +32,7 @@ fn empty(node_id: NodeId) -> Hello {
         leader_priority: 0,
         uptime: std::time::Duration::ZERO,
         needed_round_trip_ms: None,
+        lacks_cpu_time: false,
         bootstrapping,
         write_time: std::time::Duration::ZERO,
         cannot_call: None,

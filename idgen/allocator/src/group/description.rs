@@ -1,16 +1,22 @@
-//! What people want to know about the members: their versions, their nodes' labels, and since when the leader leads.
-//! No decision depends on it.
+//! What people want to know about the members: their versions, their nodes' labels, whether they lack CPU time, and
+//! since when the leader leads. No decision depends on it.
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::Group;
 use crate::ports::coordination::Condition;
 
+/// How long a member's report that it lacks CPU time is believed. Such a member misses most polls, so the usual few
+/// seconds would be too short. But once it has died, the report must not hide that for long.
+const CPU_REPORT_LASTS: Duration = Duration::from_secs(20);
+
 #[derive(Debug, Default)]
 pub(super) struct Description {
     label: OnceLock<String>,
+    cpu_check: OnceLock<fn() -> bool>,
     /// The last term in which this member has led, and when it first noticed that, in Unix milliseconds.
     leadership: Mutex<Option<(u64, u64)>>,
 }
@@ -23,6 +29,16 @@ impl Group {
 
     pub(crate) fn label(&self) -> Option<String> {
         self.description.label.get().cloned()
+    }
+
+    /// Sets the function that says whether this process lacks CPU time. To the other members, that looks like a slow
+    /// disk or network, so this member tells them.
+    pub fn use_cpu_check(&self, lacks_cpu_time: fn() -> bool) {
+        self.description.cpu_check.get_or_init(|| lacks_cpu_time);
+    }
+
+    pub(crate) fn lacks_cpu_time(&self) -> bool {
+        self.description.cpu_check.get().is_some_and(|check| check())
     }
 
     /// If this member leads, returns the time of the first call in its term.
@@ -44,5 +60,10 @@ impl Group {
         let priorities = condition.versions.keys().map(|&member| (member, self.priority_of(member)));
         condition.leader_priorities = priorities.filter(|(_, priority)| *priority > 0).collect();
         condition.leads_since_ms = self.note_leadership();
+        let starved = self.survey.answered_within(CPU_REPORT_LASTS).into_iter().filter(|hello| hello.lacks_cpu_time);
+        condition.lacking_cpu_time = starved.map(|hello| hello.node_id).collect();
+        if self.lacks_cpu_time() {
+            condition.lacking_cpu_time.insert(self.identity.node_id);
+        }
     }
 }

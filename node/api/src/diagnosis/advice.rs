@@ -160,6 +160,20 @@ impl Advice {
                 let action = format!("{cure} If another one fails, {next}.");
                 Self::new("allocator-down", "stintquorumatrisk", format!("{} down", allocators(names)), action)
             }
+            Finding::AllocatorsLackCpuTime(names) => Self::new(
+                "allocator-lacks-cpu",
+                "stintprocessstalls",
+                format!("{} short of CPU time", allocators(names)),
+                "Raise the CPU limit, or take other work off that machine. Until then, its disk and network look slow too.",
+            ),
+            Finding::NoClusterStatus(error) => Self::new(
+                "no-cluster-status",
+                DOCTOR,
+                "this node can’t get the allocators’ status, so their problems may be missing here",
+                "Check whether new connections to the allocators fail, as with a full conntrack table or too many open \
+                 files. Don’t restart this node until they work.",
+            )
+            .because(error),
             Finding::AllocatorsBehind(names) => Self::new(
                 "allocator-behind",
                 "stintmemberbehind",

@@ -76,6 +76,10 @@ pub enum Finding {
         /// How long this node can create links without new IDs.
         links_last: Option<Duration>,
     },
+    /// The processes of some allocators keep waiting for CPU time.
+    AllocatorsLackCpuTime(Vec<String>),
+    /// The allocators answer this node, but their status didn't arrive. Contains the error.
+    NoClusterStatus(String),
     /// Some allocators are far behind the leader.
     AllocatorsBehind(Vec<String>),
     /// Some allocators receive the leader's entries, but can't connect to the leader.
@@ -190,8 +194,10 @@ impl Overview {
             findings.push(Finding::GrantedTwice);
         }
         findings.extend(self.refusals.iter().cloned().map(Finding::CannotStart));
+        // Such a member also looks slow, silent or far away, and only this finding has the cause.
+        findings.extend(self.addresses_of(&self.condition.lacking_cpu_time).map(Finding::AllocatorsLackCpuTime));
         // On the machine of such a member, this is why there are no new IDs.
-        let mut one_way = self.one_way_allocators();
+        let mut one_way = self.addresses_of(&self.condition.cannot_call_leader).map(Finding::AllocatorsOneWay);
         findings.extend(one_way.take_if(|_| matches!(self.contact, Some(Contact::Lost(_)))));
         findings.extend(self.blocked_uses());
         findings.extend(self.paused_patterns().map(|prefix| Finding::PatternPaused {
@@ -213,6 +219,7 @@ impl Overview {
         findings.extend(self.few_ids(&used_up));
         // Members that are too far away can look silent.
         findings.extend(self.condition.needed_round_trip_ms.map(Finding::AllocatorsDistant));
+        findings.extend(self.status_error.clone().map(Finding::NoClusterStatus));
         findings.extend(self.failed_allocators());
         findings.extend(one_way);
         findings.extend(self.clocks_and_disks());
@@ -315,11 +322,12 @@ impl Overview {
         self.link_keys_last().filter(|_| links.all(|reserved| reserved.from_allocators))
     }
 
-    fn one_way_allocators(&self) -> Option<Finding> {
+    /// The addresses of these allocators. `None` if there are none.
+    fn addresses_of(&self, numbers: &BTreeSet<u64>) -> Option<Vec<String>> {
         let all = self.allocators.iter().flat_map(|status| &status.members);
-        let one_way = all.filter(|member| self.condition.cannot_call_leader.contains(&member.node_id));
-        let names: Vec<_> = one_way.map(|member| member.address.clone()).collect();
-        (!names.is_empty()).then_some(Finding::AllocatorsOneWay(names))
+        let chosen = all.filter(|member| numbers.contains(&member.node_id));
+        let addresses: Vec<_> = chosen.map(|member| member.address.clone()).collect();
+        if addresses.is_empty() { None } else { Some(addresses) }
     }
 
     fn failed_allocators(&self) -> Vec<Finding> {

@@ -38,6 +38,7 @@ impl InspectCluster {
             return overview;
         }
         let (status, pools) = tokio::join!(self.shared_status(), self.allocator.worker_pools());
+        let has_answered = pools.is_ok();
         overview.pools = pools.map(|all| all.pools).unwrap_or_default();
         // The node's own check of the allocators can be two seconds old, which is longer than a failover.
         overview.contact = match (&status, overview.contact) {
@@ -45,6 +46,10 @@ impl InspectCluster {
             (_, known) if overview.is_embedded => known,
             (Ok((_, Condition { has_working_leader: Some(true), .. })), _) => Some(Contact::Works),
             (Ok((status, _)), _) if status.leader.is_none() => Some(Contact::Lost("there is no leader".to_owned())),
+            (Err(error), Some(Contact::Works)) if has_answered => {
+                overview.status_error = Some(Chain(error).to_string());
+                Some(Contact::Works)
+            }
             (Err(error), Some(Contact::Works)) => Some(Contact::Lost(Chain(error).to_string())),
             (_, known) => known,
         };
@@ -53,7 +58,7 @@ impl InspectCluster {
             (overview.allocators, overview.condition) = (Some(status), condition);
             let gone = |member| Member { state: MemberState::Unreachable, ..member };
             memory.members = overview.members().into_iter().map(gone).collect();
-        } else if !memory.members.is_empty() {
+        } else if overview.status_error.is_none() {
             overview.last_known.clone_from(&memory.members);
         }
         overview

@@ -27,8 +27,8 @@ impl ProcessMetrics {
             stalled_seconds: seconds(
                 registry,
                 STALLED_SECONDS,
-                "Time in which the process stood still for over a second, because it was paused or lacked CPU time or \
-                 memory. The metrics of requests don't include this time.",
+                "Time in which the process stood still, because it was paused or lacked CPU time or memory. Pauses below \
+                 a second count only if they fill most of ten seconds. The metrics of requests don't include this time.",
             ),
             resident_bytes: gauge("process_resident_memory_bytes", "Resident memory of the process."),
             open_fds: gauge("process_open_fds", "Open file descriptors: connections and files."),

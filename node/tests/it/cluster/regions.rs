@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use stint_testbed::wait_up_to;
 use tokio::time::{Instant, interval};
 
-use super::sickness::{faults_of, serve_ordered, set_cut};
+use super::sickness::{faults_of, serve_ordered, set_cut, set_fault};
+use crate::support::faults::{DISK_HANGS, DISK_IS_SLOW};
 use crate::support::{Client, Cluster, TcpProxy, draw, eventually, in_parallel, run_client};
 
 /// Their log entries, and their status, take several seconds on a slow link.
@@ -26,7 +27,10 @@ async fn start() -> (Cluster, TcpProxy) {
     let own = cluster.addresses[&3].clone();
     let link = link_to(&own).await;
     cluster.addresses.insert(3, format!("127.0.0.1:{}", link.port()));
+    let usual = cluster.environment.clone();
+    cluster.environment.extend(faults_of(&cluster, 3).await);
     cluster.start(3, &["--bootstrap", "--listen", &own]).await;
+    cluster.environment = usual;
     let cluster = cluster.start_all().await;
     transfer(&cluster, 1).await;
     (cluster, link)
@@ -45,9 +49,9 @@ async fn leadership(cluster: &Cluster) -> (Value, Value) {
     (status["leader"].clone(), status["term"].clone())
 }
 
-async fn create_namespaces(client: &Client) {
+async fn create_namespaces(client: &Client, count: usize) {
     let create = async |n| client.post("/api/v1/namespaces", &json!({ "name": format!("tenant-{n:057}") })).await;
-    assert!(in_parallel(64, 0..NAMESPACES, create).await.iter().all(|answer| answer.status == 201));
+    assert!(in_parallel(64, 0..count, create).await.iter().all(|answer| answer.status == 201));
 }
 
 /// Runs `work`, while each request for an ordered ID must succeed.
@@ -70,7 +74,7 @@ async fn a_member_catches_up_and_a_large_status_arrives_over_a_slow_link_while_i
     let (cluster, link) = start().await;
     let near = serve_ordered(&cluster).await;
     link.cut();
-    create_namespaces(&near.client()).await;
+    create_namespaces(&near.client(), NAMESPACES).await;
     let before = leadership(&cluster).await;
     link.throttle(50_000);
     link.restore();
@@ -84,13 +88,71 @@ async fn a_member_catches_up_and_a_large_status_arrives_over_a_slow_link_while_i
     set_cut(&cluster, &[9], &[1, 2], true);
     let far_node = cluster.serve(2, &settings).await;
     let far = far_node.client();
-    eventually("the first ID", || async {
-        far.post("/api/v1/ids", &json!({ "namespace": "orders" })).await.status == 200
-    })
-    .await;
+    wait_for_ordered_id(&far).await;
     let status = while_drawing(&far, far.get("/api/v1/cluster")).await;
     assert_eq!(status.status, 200, "{status:?}");
     assert!(status.json()["namespaces"].as_array().unwrap().len() > NAMESPACES);
+}
+
+/// Closes all connections through the link, and waits until `works` has opened those for small calls again. After that,
+/// new connections fail, as with a full conntrack table.
+async fn keep_only_first_connections(link: &TcpProxy, works: impl Future) {
+    link.cut();
+    link.restore();
+    works.await;
+    // Nothing listens on port 1.
+    link.move_to(1);
+}
+
+async fn wait_for_ordered_id(client: &Client) {
+    let request = json!({ "namespace": "orders" });
+    eventually("an ordered ID", || async { client.post("/api/v1/ids", &request).await.status == 200 }).await;
+}
+
+#[tokio::test]
+async fn a_member_catches_up_while_new_connections_to_it_fail() {
+    let (mut cluster, link) = start().await;
+    let node = serve_ordered(&cluster).await;
+    keep_only_first_connections(&link, cluster.wait_for_verdict("healthy: ")).await;
+    set_fault(&cluster, &[3], DISK_HANGS, true);
+    create_namespaces(&node.client(), NAMESPACES / 3).await;
+    set_fault(&cluster, &[3], DISK_HANGS, false);
+    cluster.take(2).kill().await;
+    wait_for_ordered_id(&node.client()).await;
+}
+
+#[tokio::test]
+async fn a_status_that_fails_alone_is_a_warning_and_leaves_the_node_ready() {
+    let mut cluster = Cluster::of(1);
+    let own = cluster.addresses[&1].clone();
+    let link = link_to(&own).await;
+    cluster.addresses.insert(1, format!("127.0.0.1:{}", link.port()));
+    cluster.start(1, &["--bootstrap", "--listen", &own]).await;
+    cluster.wait_for_leader().await;
+    let node = serve_ordered(&cluster).await;
+    keep_only_first_connections(&link, wait_for_ordered_id(&node.client())).await;
+    eventually("the doctor's warning", || async {
+        node.client().get("/api/v1/diagnosis").await.json()["findings"][0]["kind"] == "no-cluster-status"
+    })
+    .await;
+    assert_eq!(node.admin_client().get("/readyz/ids").await.status, 200);
+}
+
+#[tokio::test]
+async fn a_hand_over_passes_a_member_with_a_high_priority_whose_disk_is_slow() {
+    let mut cluster = Cluster::of(3);
+    let mut preferred = faults_of(&cluster, 3).await;
+    preferred.push(setting("LEADER_PRIORITY", "1"));
+    cluster.start_with(3, &preferred).await;
+    let cluster = cluster.start_all().await;
+    transfer(&cluster, 1).await;
+    let node = serve_ordered(&cluster).await;
+    set_fault(&cluster, &[3], DISK_IS_SLOW, true);
+    let began = Instant::now();
+    let polled = eventually("the leader has polled the slow member", || async { began.elapsed().as_secs() >= 3 });
+    while_drawing(&node.client(), polled).await;
+    assert!(cluster.command(&["transfer"]).await.status.success());
+    assert_eq!(leadership(&cluster).await.0, 2);
 }
 
 #[tokio::test]

@@ -65,3 +65,30 @@ async fn a_slow_disk_and_a_frozen_process_are_logged() {
         assert!(process.admin_client().sample::<f64>("stint_process_stalled_seconds_total").await > Some(1.0));
     }
 }
+
+#[tokio::test]
+async fn a_member_that_is_stopped_again_and_again_is_reported_as_short_of_cpu_time() {
+    let cluster = Cluster::start_three().await;
+    let node = cluster.serve(1, &[]).await;
+    let follower = cluster.wait_for_leader().await % 3 + 1;
+    let member = cluster.node(follower);
+    // A CPU limit stops a process in the same way.
+    let limiting = async {
+        loop {
+            for (signal, ms) in [("STOP", 300), ("CONT", 20)] {
+                member.signal(signal).await;
+                let _ = tokio::time::timeout(Duration::from_millis(ms), std::future::pending::<()>()).await;
+            }
+        }
+    };
+    let diagnosed = eventually("the doctor's first finding", || async {
+        node.client().get("/api/v1/diagnosis").await.json()["findings"][0]["kind"] == "allocator-lacks-cpu"
+    });
+    tokio::select! {
+        () = diagnosed => member.signal("CONT").await,
+        never = limiting => never,
+    }
+    let line = cluster.line(&follower.to_string(), &["check its CPU limit", "WARN"]).await;
+    assert!(line["stalled_ms"].as_u64() > Some(5_000), "{line}");
+    assert!(member.admin_client().sample::<f64>("stint_process_stalled_seconds_total").await > Some(5.0));
+}
