@@ -165,6 +165,18 @@ impl IdentifyCallers {
         self.configured(hash).or_else(|| self.keys.as_ref()?.cached(hash))
     }
 
+    /// Whether the database has ever confirmed this credential to this node, as far as the caches remember. It may have
+    /// been revoked since, so this must never authenticate anybody. It only tells a customer from a stranger while the
+    /// database doesn't answer.
+    pub fn has_seen(&self, credential: &Credential) -> bool {
+        match credential {
+            Credential::Key { hash, .. } => self.keys.as_ref().is_some_and(|keys| keys.known.contains_key(hash)),
+            Credential::Person { id, stamp, .. } => {
+                self.people.as_ref().is_some_and(|people| people.has_seen(*id, *stamp))
+            }
+        }
+    }
+
     /// Who had this API key, after it was refused. `None` if it never worked, as far as this node knows.
     pub fn former_sender(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
         let removed = self.configured.file.as_ref().and_then(|file| file.find_removed(hash));

@@ -69,6 +69,11 @@ impl KnownPeople {
         Ok(person.filter(fits))
     }
 
+    /// Whether the cache has the person of a session, however old the entry is.
+    pub(crate) fn has_seen(&self, id: PersonId, stamp: Stamp) -> bool {
+        self.known.get(&id).is_some_and(|(person, _)| person.stamp == stamp)
+    }
+
     /// The team that a session names, with its current name. `None` if it was removed.
     pub(crate) async fn team(&self, named: &Team) -> Option<Team> {
         let now = self.clock.monotonic();

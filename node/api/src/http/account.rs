@@ -4,7 +4,8 @@
 //! Small requests and answers aren't charged, so redirects, IDs and new links work even if the memory budget is used
 //! up. The limit on connections bounds their memory.
 //!
-//! The account also knows the request's API key, and since when the sender waits for the server, for the log.
+//! The account also knows the request's API key, and since when the sender waits for the server, for the log and
+//! the metrics.
 
 use std::cell::{Cell, RefCell};
 use std::pin::Pin;
@@ -39,7 +40,18 @@ pub(super) struct Account {
     charged: Cell<usize>,
     shares: RefCell<Vec<Share>>,
     key: RefCell<Key>,
+    unconfirmed: Cell<Option<Unconfirmed>>,
+    creates_link: Cell<bool>,
     waiting_since: Cell<Option<Duration>>,
+}
+
+/// The sender of an API key, token or session whose lookup has failed or hasn't ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unconfirmed {
+    /// The credential has worked on this node before.
+    SeenBefore,
+    /// Anybody may have made the credential up.
+    Stranger,
 }
 
 /// What a request's account knows when its handler has ended.
@@ -47,6 +59,9 @@ pub(super) struct Closed {
     /// The API key's owner if the handler has called [`identify`], or else the stranger.
     pub(super) party: Party,
     pub(super) key: Key,
+    pub(super) unconfirmed: Option<Unconfirmed>,
+    /// Whether the handler has called [`note_new_link`].
+    pub(super) creates_link: bool,
     /// The monotonic time since when the sender has waited for the server. `None` if the wait is the sender's own doing.
     pub(super) waiting_since: Option<Duration>,
 }
@@ -71,6 +86,8 @@ pub(super) fn open<F: Future>(stranger: Party, started: Duration, handler: F) ->
         charged: Cell::default(),
         shares: RefCell::default(),
         key: RefCell::default(),
+        unconfirmed: Cell::default(),
+        creates_link: Cell::default(),
         waiting_since: Some(started).into(),
     };
     ACCOUNT.scope(account, handler)
@@ -78,8 +95,31 @@ pub(super) fn open<F: Future>(stranger: Party, started: Duration, handler: F) ->
 
 /// Closes the account of a handler that has ended or is dropped, and frees its memory. `None` the second time.
 pub(super) fn close<F: Future>(handler: Pin<&mut TaskLocalFuture<Account, F>>) -> Option<Closed> {
-    let Account { party, key, waiting_since, .. } = handler.take_value()?;
-    Some(Closed { party: party.get(), key: key.into_inner(), waiting_since: waiting_since.get() })
+    let Account { party, key, unconfirmed, creates_link, waiting_since, .. } = handler.take_value()?;
+    Some(Closed {
+        party: party.get(),
+        key: key.into_inner(),
+        unconfirmed: unconfirmed.get(),
+        creates_link: creates_link.get(),
+        waiting_since: waiting_since.get(),
+    })
+}
+
+/// Awaits the `lookup` of the current request's credential. Unless that succeeds, the sender stays [`Unconfirmed`].
+///
+/// A stored key is cached for only a second. So while the database is down or locked, nearly all requests end in this
+/// lookup, and the alerts would miss the outage if only confirmed senders counted.
+pub(super) async fn look_up<T, E>(is_seen_before: bool, lookup: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+    let sender = if is_seen_before { Unconfirmed::SeenBefore } else { Unconfirmed::Stranger };
+    let _ = ACCOUNT.try_with(|account| account.unconfirmed.set(Some(sender)));
+    let found = lookup.await?;
+    let _ = ACCOUNT.try_with(|account| account.unconfirmed.set(None));
+    Ok(found)
+}
+
+/// Records that the current request asks for a new link, for routes that the middleware doesn't know as such.
+pub(super) fn note_new_link() {
+    let _ = ACCOUNT.try_with(|account| account.creates_link.set(true));
 }
 
 /// Records that the current request has a valid API key or session.

@@ -179,9 +179,11 @@ impl FromRequestParts<Arc<IdApi>> for AuthenticatedForIds {
         let Some(key) = presented_key(&parts.headers)?.map(ApiKeyHash::of) else {
             return <Authenticated as FromRequestParts<_>>::from_request_parts(parts, api).await.map(Self);
         };
-        let identity = api.callers.identify_for_ids(key).await?.ok_or_else(|| reject(api, key))?;
+        let credential = Credential::key(key);
+        let found = account::look_up(api.callers.has_seen(&credential), api.callers.identify_for_ids(key)).await?;
+        let identity = found.ok_or_else(|| reject(api, key))?;
         account::identify(Arc::clone(&identity));
-        Ok(Self(Authenticated { identity, credential: Credential::key(key) }))
+        Ok(Self(Authenticated { identity, credential }))
     }
 }
 
@@ -209,7 +211,8 @@ pub(super) async fn find_session(parts: &Parts, api: &IdApi) -> Result<Option<(C
 
 /// Finds the caller with this credential. `None` if it doesn't work.
 async fn identify(parts: &Parts, api: &IdApi, credential: &Credential) -> Result<Option<Checked>, Problem> {
-    let Some(checked) = api.callers.check(credential).await? else { return Ok(None) };
+    let found = account::look_up(api.callers.has_seen(credential), api.callers.check(credential)).await?;
+    let Some(checked) = found else { return Ok(None) };
     let identity = &checked.identity;
     account::identify(Arc::clone(identity));
     if let Some(Sender(sender)) = parts.extensions.get::<Sender>()

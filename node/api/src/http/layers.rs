@@ -22,7 +22,7 @@ use stint_telemetry::metrics;
 use stint_telemetry::traces::RequestSpan;
 
 use self::outcome::Running;
-use super::account::{self, Closed};
+use super::account;
 use super::error::{PROBLEM_JSON, Problem, ProblemKind, ShownProblem, Wording};
 use super::hosts;
 use super::html::message;
@@ -77,6 +77,8 @@ pub(super) struct Exchange<'a> {
     started: Duration,
     id: HeaderValue,
     span: RequestSpan,
+    /// See [`account::note_new_link`].
+    creates_link: bool,
 }
 
 impl<'a> Exchange<'a> {
@@ -88,7 +90,7 @@ impl<'a> Exchange<'a> {
             .filter(|headers| headers.keys().any(|name| matches!(name.as_str(), "x-request-id" | "traceparent")));
         let id = given.and_then(given_id).unwrap_or_else(|| api.request_ids.next());
         let span = api.traces.begin(method.0, route, &id, given.and_then(TraceContext::of_headers));
-        Self { api, route, method, started, id, span }
+        Self { api, route, method, started, id, span, creates_link: false }
     }
 
     fn id(&self) -> &str {
@@ -100,6 +102,7 @@ impl<'a> Exchange<'a> {
             (FOLLOW, _) => Purpose::Redirects,
             (LINKS | HOME | NEW | BULK, "POST") => Purpose::NewLinks,
             (IDS | NEXT_ID, _) => Purpose::Ids,
+            _ if self.creates_link => Purpose::NewLinks,
             _ => Purpose::OtherRequests,
         };
         Work { purpose, method: self.method.0, name: self.route }
@@ -116,7 +119,7 @@ impl<'a> Exchange<'a> {
         if response.status().as_u16() < 400 {
             self.api.failures.tracker.succeeded(self.work());
         }
-        let Self { api, route, method, started, id, span } = self;
+        let Self { api, route, method, started, id, span, .. } = self;
         response.headers_mut().insert(REQUEST_ID, id);
         api.http_metrics.count(route, method, response.status().as_u16());
         if route != FOLLOW || started.subsec_nanos().is_multiple_of(REDIRECTS_PER_SAMPLE) {
@@ -200,22 +203,23 @@ impl<'a> Layers<'a> {
         // Pinned here, because each wrapping future would otherwise reserve space for the handler's future.
         let handler = pin!(handler);
         let handler = pin!(account::open(self.stranger, self.exchange.started, tokio::time::timeout(limit, handler)));
-        let (answered, Closed { party, key, waiting_since }) = Running::new(&mut self.exchange, handler).finish().await;
-        let mut response = answered.unwrap_or_else(|_| {
-            count_timeout(api, route, self.exchange.method);
-            timed_out(limit).into_response()
-        });
+        let (answered, closed) = Running::new(&mut self.exchange, handler).finish().await;
+        let has_timed_out = answered.is_err();
+        let mut response = answered.unwrap_or_else(|_| timed_out(limit).into_response());
+        if response.status().is_server_error() {
+            self.exchange.count_failure(closed.unconfirmed, has_timed_out);
+        }
         let wording = response.extensions_mut().remove::<Wording>();
         let mut share = None;
         if !is_file(route) {
-            match account::charge_answer(&api.capacity.memory, party, &response) {
+            match account::charge_answer(&api.capacity.memory, closed.party, &response) {
                 Err(busy) if self.may_refuse => response = Problem::from(busy).into_response(),
                 charged => share = charged.unwrap_or_default(),
             }
         }
         // Before the limit on guesses can replace the problem.
         if let Some(problem) = response.extensions().get::<Problem>() {
-            self.exchange.note_refusal(&key, problem);
+            self.exchange.note_refusal(&closed.key, problem);
         }
         if let Some(Sender(sender)) = self.sender
             && response.extensions().get::<Problem>().is_some_and(Problem::is_guess)
@@ -235,7 +239,7 @@ impl<'a> Layers<'a> {
         }
         account::send_in_frames(&mut response, share);
         let now = api.clock.monotonic();
-        self.exchange.note_answer(response.status(), kind, waiting_since, now);
+        self.exchange.note_answer(response.status(), kind, closed.waiting_since, now);
         self.exchange.end_at(Some(now), &mut response);
         response
     }
@@ -321,15 +325,6 @@ fn elsewhere(api: &IdApi, domain: Option<&ShortDomain>, kind: ProblemKind, uri: 
         }
         ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => expired.clone(),
         _ => None,
-    }
-}
-
-/// Counts a request that timed out as failed. Its handler was cancelled, and can't count it.
-fn count_timeout(api: &IdApi, route: &str, method: metrics::Method) {
-    match route {
-        FOLLOW => api.link_metrics.failed.increment(1),
-        LINKS | HOME | NEW if method.0 == "POST" => api.link_metrics.create_failed.increment(1),
-        _ => {}
     }
 }
 

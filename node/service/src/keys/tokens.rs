@@ -16,7 +16,7 @@ use quick_cache::sync::Cache;
 use ring::{digest, hmac};
 use stint_idgen::CodeKey;
 use stint_model::domain::access::{ApiKeyHash, Caller, Scope, Scopes};
-use stint_model::domain::identity::Identity;
+use stint_model::domain::identity::{Credential, Identity};
 use stint_model::domain::permit::{Denied, Permit, ReadLinks, WriteLinks};
 use stint_model::ports::link_store::StoreError;
 use subtle::ConstantTimeEq as _;
@@ -115,6 +115,12 @@ impl Tokens {
             *until = Duration::ZERO;
         }
         Ok(self.derive(number, key))
+    }
+
+    /// Like [`IdentifyCallers::has_seen`], for a token or an API key.
+    pub fn has_seen(&self, text: &str) -> bool {
+        let hash = ApiKeyHash::of(text);
+        self.callers.has_seen(&Credential::key(self.known.get(&hash).unwrap_or(hash)))
     }
 
     /// Finds the sender of a token or an API key in a header.

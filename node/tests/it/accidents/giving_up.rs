@@ -125,3 +125,61 @@ async fn callers_who_give_up_on_ids_are_counted_on_both_ports() {
     }
     is_counted(&node, &post("/api/v1/namespaces/invoices/next", Some(&node.key), ""), "ids").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn requests_that_end_in_the_lookup_of_their_key_count_once_if_the_node_has_seen_it() {
+    let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
+    let resp = free_address();
+    let node = fleet.serve(1, &[("STINT_RESP__LISTEN", &resp)]).await;
+    ready(&node).await;
+    create_orders(&node.client()).await;
+    let wanted = json!({ "name": "shop", "scopes": ["ids", "links:write"] });
+    let created = node.client().post("/api/v1/keys", &wanted).await.json();
+    let key = created["key"].as_str().unwrap();
+    let shop = node.client().with_key(Some(key));
+    let token = shop.get("/api/v1/token").await.json()["token"].as_str().unwrap().to_owned();
+    let yourls = |token: &str| format!("/yourls-api.php?action=shorturl&url=https://example.com/&signature={token}");
+    assert_eq!(node.client().with_key(None).get(&yourls(&token)).await.status, 200);
+    let link = json!({ "url": "https://example.com/" });
+    let next = "/api/v1/namespaces/orders/next";
+
+    let keys = lock(&fleet, "api_keys").await;
+    let expired = async || timeout(PATIENCE / 4, shop.get("/api/v1/token")).await.is_err();
+    eventually("the cached key has expired", expired).await;
+    let requests = [key, "stint_made_up"]
+        .map(|key| [post("/api/v1/links", Some(key), &link.to_string()), post(next, Some(key), "")]);
+    in_parallel(4, requests.as_flattened(), |request| give_up(&node, request, PATIENCE)).await;
+    let counts = async || [abandoned(&node, "new-links", "http").await, abandoned(&node, "ids", "http").await];
+    eventually("both hang-ups are counted", || async { !counts().await.contains(&0) }).await;
+
+    fleet.primary.crash();
+    drop(keys);
+    let try_each_route = async |key, token| {
+        let client = node.client().with_key(Some(key));
+        let shlink = json!({ "longUrl": "https://example.com/" });
+        let rows = json!([link]);
+        let yourls = yourls(token);
+        let answers = tokio::join!(
+            client.try_create(&link),
+            client.post("/api/v1/links/bulk", &rows),
+            client.get("/api/v1/shorten?url=https://example.com/"),
+            client.post("/rest/v3/short-urls", &shlink),
+            client.get(&yourls),
+        );
+        <[_; 5]>::from(answers).map(|answer| answer.status.as_u16())
+    };
+    assert_eq!(
+        tokio::join!(try_each_route(key, &token), try_each_route("stint_made_up", "made-up")),
+        ([503; 5], [503; 5])
+    );
+    let sample = async |name| node.admin_client().sample::<u64>(name).await;
+    assert_eq!(sample("stint_links_created_total{outcome=\"failed\"}").await, Some(5));
+    assert_eq!(counts().await, [1, 1], "strangers don't count");
+
+    let mut redis = RespClient::connect(&resp).await.unwrap();
+    assert!(redis.ask(&format!("AUTH {key}")).await.starts_with("-LOADING"), "a stale entry doesn't authenticate");
+    assert_eq!(sample("stint_resp_commands_total{outcome=\"failed\"}").await, Some(1));
+    assert_eq!(shop.post(next, &json!({})).await.status, 503);
+    let name = "stint_http_requests_total{route=\"/api/v1/namespaces/{name}/next\",method=\"POST\",status=\"503\"}";
+    assert_eq!(sample(name).await, Some(1));
+}

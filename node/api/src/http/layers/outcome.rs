@@ -1,18 +1,20 @@
 //! Tells the log, the metrics and the trace how a request has ended for its caller: answered, late, refused, or never.
 //!
 //! **No stranger can raise an alert by hanging up.** A request counts as abandoned only after the server has kept it
-//! waiting for a second, and only if it has a valid API key or session, or is a plain `GET` of a link.
+//! waiting for a second, and only if it has a valid API key or session, or is a plain `GET` of a link. While the database
+//! doesn't confirm a key or session, it is enough that it has worked on this node before.
 
 use std::pin::Pin;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use stint_telemetry::episodes::milliseconds;
+use stint_telemetry::failing::Purpose;
 use stint_telemetry::metrics::Port;
 use tokio::task::futures::TaskLocalFuture;
 
-use super::{Exchange, FOLLOW};
-use crate::http::account::{self, Account, Closed};
+use super::{BULK, Exchange, FOLLOW};
+use crate::http::account::{self, Account, Closed, Unconfirmed};
 use crate::http::time_limits::takes_long;
 use crate::problem::{Key, Problem, ProblemKind, Refused, SLOW, Wait, WaitEnd};
 
@@ -35,13 +37,19 @@ impl<'a, 'api, F: Future> Running<'a, 'api, F> {
             Some(trace) => trace.clone().scope(self.handler.as_mut()).await,
             None => self.handler.as_mut().await,
         };
-        (output, account::close(self.handler.as_mut()).expect("only `drop` closes the account too"))
+        (output, self.close().expect("only `drop` closes the account too"))
+    }
+
+    fn close(&mut self) -> Option<Closed> {
+        let closed = account::close(self.handler.as_mut())?;
+        self.exchange.creates_link = closed.creates_link;
+        Some(closed)
     }
 }
 
 impl<F: Future> Drop for Running<'_, '_, F> {
     fn drop(&mut self) {
-        if let Some(account) = account::close(self.handler.as_mut()) {
+        if let Some(account) = self.close() {
             self.exchange.note_hang_up(&account);
         }
     }
@@ -52,6 +60,20 @@ impl Exchange<'_> {
         let (request_id, trace) = (Some(self.id()), self.span.context());
         let refused = Refused { port: Port::Http, work: self.work(), key, request_id, trace };
         self.api.failures.refusals.note(&refused, problem);
+    }
+
+    /// Counts a server error of a redirect or a new link, if the handler couldn't: because it was cancelled by the
+    /// timeout, or because it ended in the lookup of the sender.
+    #[cold]
+    pub(super) fn count_failure(&self, unconfirmed: Option<Unconfirmed>, has_timed_out: bool) {
+        let metrics = &self.api.link_metrics;
+        match (self.work().purpose, unconfirmed) {
+            (Purpose::Redirects, _) if has_timed_out => metrics.failed.increment(1),
+            (Purpose::NewLinks, Some(Unconfirmed::SeenBefore)) => metrics.create_failed.increment(1),
+            // A bulk request counts each of its rows itself.
+            (Purpose::NewLinks, None) if has_timed_out && self.route != BULK => metrics.create_failed.increment(1),
+            _ => {}
+        }
     }
 
     /// Notes the answer, which has a `problem` if it is an error. See [`Closed`] for `waiting_since`.
@@ -75,7 +97,7 @@ impl Exchange<'_> {
     }
 
     #[cold]
-    fn note_hang_up(&mut self, Closed { key, waiting_since, .. }: &Closed) {
+    fn note_hang_up(&mut self, Closed { key, unconfirmed, waiting_since, .. }: &Closed) {
         // Then it is the server that has dropped the request.
         if self.api.stopping.is_cancelled() || std::thread::panicking() {
             return;
@@ -85,7 +107,8 @@ impl Exchange<'_> {
         self.span.note_cause("abandoned", waited.is_some());
         if let Some(waited) = waited {
             let is_visit = self.route == FOLLOW && self.method.0 == "GET";
-            self.note_wait(waited, WaitEnd::Abandoned { counts: is_visit || matches!(key, Key::Valid(_)) });
+            let is_known = matches!(key, Key::Valid(_)) || *unconfirmed == Some(Unconfirmed::SeenBefore);
+            self.note_wait(waited, WaitEnd::Abandoned { counts: is_visit || is_known });
         }
         self.log(now, None, None, "a caller closed its connection before the answer");
     }

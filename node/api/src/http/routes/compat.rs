@@ -37,8 +37,13 @@ pub(crate) fn routes() -> Router<Arc<Api>> {
     shlink::routes().route(yourls::PATH, get(yourls::answer).post(yourls::answer))
 }
 
-/// Unwraps the result of a token check, and charges the request's memory to the token's owner.
-fn accept(found: Result<Bearer, TokenError>) -> Result<Bearer, Problem> {
+/// Awaits the `lookup` of the token or key `text`, and charges the request's memory to its owner.
+async fn accept(
+    api: &Api,
+    text: &str,
+    lookup: impl Future<Output = Result<Bearer, TokenError>>,
+) -> Result<Bearer, Problem> {
+    let found = account::look_up(api.tokens.has_seen(text), lookup).await;
     if matches!(found, Err(TokenError::Unknown)) {
         account::reject_key(None);
     }

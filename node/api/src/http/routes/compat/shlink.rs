@@ -27,6 +27,7 @@ use url::form_urlencoded;
 use self::errors::Asked;
 use self::wire::{Given, short_url};
 use super::{accept, admit_guess, clicks, find, finish, take_one, unique_name, with_allowance};
+use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{Name, presented_key};
 use crate::http::new_links;
@@ -64,6 +65,7 @@ async fn left_out() -> Response {
 }
 
 async fn create(State(api): State<Arc<Api>>, request: Request) -> Response {
+    account::note_new_link();
     let ((request, body), mut asked) = (request.into_parts(), Asked::default());
     let outcome = async {
         let bearer = authenticate(&api, &request).await?;
@@ -115,11 +117,12 @@ async fn find_existing(api: &Api, reader: &Permit<ReadLinks>, given: &Given) -> 
 
 /// The single-step create, for programs that can only open a URL.
 async fn shorten(State(api): State<Arc<Api>>, request: Request) -> Response {
+    account::note_new_link();
     let request = request.into_parts().0;
     let query = query(&request);
     let outcome = async {
         let token = query.get("apiKey").filter(|token| !token.is_empty()).ok_or_else(errors::no_key)?;
-        let bearer = accept(api.tokens.in_url(token).await)?;
+        let bearer = accept(&api, token, api.tokens.in_url(token)).await?;
         let author = bearer.shortener()?;
         let allowance = take_one(&api, &bearer, author).await?;
         // `forwardQuery` is on only if the API key has the scope `links:write`, which link options need.
@@ -172,7 +175,7 @@ async fn one_link(State(api): State<Arc<Api>>, request: Request) -> Response {
 
 async fn authenticate(api: &Api, request: &Parts) -> Result<Bearer, Problem> {
     let key = presented_key(&request.headers)?.ok_or_else(errors::no_key)?;
-    accept(api.tokens.in_header(key).await)
+    accept(api, key, api.tokens.in_header(key)).await
 }
 
 /// The query parameters that the supported operations use. All others are ignored, as in Shlink.

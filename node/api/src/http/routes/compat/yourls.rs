@@ -24,6 +24,7 @@ use stint_service::keys::tokens::{Bearer, TimedSignature};
 use self::output::{Fields, Format, Output};
 use self::params::Params;
 use super::{accept, admit, clicks, find, finish, fit_title, is_not_found, take_one, with_allowance};
+use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_object, read_body};
 use crate::http::hosts;
@@ -77,6 +78,9 @@ async fn visit(api: Arc<Api>, request: Parts, body: Result<Bytes, Problem>) -> R
 }
 
 async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> Result<Response, Problem> {
+    if params.get("action") == "shorturl" {
+        account::note_new_link();
+    }
     let bearer = authenticate(api, request, params).await?;
     let (called, called_names) = called_domain(api, request);
     let own = called.as_deref().filter(|domain| domain.takes_links() && domain.is_for(bearer.caller().owner));
@@ -113,10 +117,11 @@ async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> R
 async fn authenticate(api: &Api, request: &Parts, params: &Params) -> Result<Bearer, Problem> {
     match (params.get("signature"), params.get("timestamp"), params.get("password")) {
         ("", _, "") => Err(Problem::new(ProblemKind::Unauthorized, "send the token of an API key as `signature`")),
-        ("", _, token) | (token, "", _) => accept(api.tokens.in_url(token).await),
+        ("", _, token) | (token, "", _) => accept(api, token, api.tokens.in_url(token)).await,
         (hash, timestamp, _) => {
             admit(api, request)?;
-            accept(api.tokens.signed(TimedSignature { timestamp, hash }).await)
+            // This hash doesn't name its key, so the sender is a stranger until the database has confirmed it.
+            accept(api, hash, api.tokens.signed(TimedSignature { timestamp, hash })).await
         }
     }
 }
