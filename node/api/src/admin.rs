@@ -12,6 +12,7 @@ use stint_service::health::{Check, Condition, Health};
 use stint_tasks::lifecycle::Readiness;
 use stint_telemetry::log::LogLevel;
 use stint_telemetry::metrics::{AdminMetrics, Registry};
+use tokio::sync::Mutex;
 
 /// What the admin port shows.
 #[derive(Clone, Debug)]
@@ -29,8 +30,9 @@ pub struct Admin {
 }
 
 pub fn router(admin: Admin) -> Router {
+    let rendering = Arc::default();
     Router::new()
-        .route("/metrics", get(metrics))
+        .route("/metrics", get(move |State(admin)| metrics(admin, Arc::clone(&rendering))))
         .route("/livez", get(livez))
         .route("/readyz", get(readyz))
         .route("/readyz/ids", get(readyz_for_ids))
@@ -38,8 +40,26 @@ pub fn router(admin: Admin) -> Router {
         .with_state(admin)
 }
 
-async fn metrics(State(admin): State<Admin>) -> Response {
-    let text = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+/// Renders the metrics on a blocking thread, for one scrape at a time.
+///
+/// With thousands of namespaces, that takes longer than Raft's heartbeats may pause, so on a worker thread it would
+/// cause an election. Requests for IDs don't wait for it, because they count through handles, without a lock. Only a new
+/// series needs a lock of the recorder, which a scrape holds while it copies the handles, but not while it formats them.
+async fn metrics(admin: Admin, rendering: Arc<Mutex<()>>) -> Response {
+    let guard = rendering.lock_owned().await;
+    // The thread holds the lock, because it continues even if the scraper hangs up.
+    let rendered = tokio::task::spawn_blocking(move || {
+        let _guard = guard;
+        render(&admin)
+    });
+    let content_type = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+    match rendered.await {
+        Ok(text) => ([(header::CONTENT_TYPE, content_type)], text).into_response(),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}
+
+fn render(admin: &Admin) -> String {
     let report = admin.health.report();
     admin.metrics.set_ready(!admin.readiness.is_stopping() && !report.iter().any(Check::has_failed));
     for check in &report {
@@ -48,7 +68,7 @@ async fn metrics(State(admin): State<Admin>) -> Response {
     if let Some(cluster) = &admin.cluster {
         measure(&admin.metrics, &cluster.known());
     }
-    ([(header::CONTENT_TYPE, text)], admin.registry.render()).into_response()
+    admin.registry.render()
 }
 
 fn measure(metrics: &AdminMetrics, overview: &Overview) {

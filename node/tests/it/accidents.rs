@@ -10,6 +10,7 @@ mod postgres;
 mod refused_services;
 mod resets;
 mod retention;
+mod scrapes;
 mod stuck_log;
 
 use serde_json::Value;
