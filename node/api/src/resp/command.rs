@@ -42,7 +42,7 @@ pub(super) enum OnKeys<'a> {
 /// `SETNX` and `SET … NX`.
 pub(super) struct SetIfAbsent<'a> {
     pub(super) key: &'a [u8],
-    /// The value, if it is a positive number.
+    /// The value, if it is a positive integer.
     pub(super) seed: Option<u64>,
     /// The answer by which Redis says that the key exists. It is also sent if the seed takes effect, because many programs
     /// would set an expiry after `OK`.
@@ -149,8 +149,19 @@ fn increment<'a>(key: &'a [u8], count: &[u8], form: Form) -> Command<'a> {
 }
 
 fn set_if_absent<'a>(key: &'a [u8], value: &[u8], answer: Answer) -> Command<'a> {
-    let seed = number(value).filter(|seed| *seed > 0);
-    Command::OnKeys(OnKeys::SetIfAbsent(SetIfAbsent { key, seed, answer }))
+    Command::OnKeys(OnKeys::SetIfAbsent(SetIfAbsent { key, seed: seed(value), answer }))
+}
+
+/// Reads a positive integer, also as clients serialize a float or a JSON string: `500.0` and `"500"`. If such a seed
+/// were ignored, the counter would begin at 1, among the numbers that the program has used already.
+fn seed(value: &[u8]) -> Option<u64> {
+    let text = str::from_utf8(value).ok()?;
+    let unquoted = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
+    let (whole, fraction) = unquoted.split_once('.').unwrap_or((unquoted, "0"));
+    if fraction.is_empty() || fraction.bytes().any(|digit| digit != b'0') {
+        return None;
+    }
+    whole.parse().ok().filter(|seed| *seed > 0)
 }
 
 /// Checks the options of `SET … NX`. A TTL is validated and then ignored, as Redis does if the key exists.

@@ -53,10 +53,14 @@ async fn the_answer_is_that_for_an_existing_key_and_other_values_change_nothing(
     create(&admin, PATTERNS, &json!({ "pattern": "t.*", "start": 100 })).await;
     create(&admin, PATTERNS, &json!({ "pattern": "odd.*", "stride": 2 })).await;
     create(&admin, NAMESPACES, &json!({ "name": "plain" })).await;
-    for value in ["0", "99", "-500", "many", "5e3", "99999999999999999999999"] {
+    for value in ["0", "99", "-500", "many", "5e3", "99999999999999999999999", "500.5", "500.", "500.0e3", "\"500"] {
         assert_eq!(redis.ask(&format!("SETNX t:low {value}")).await, ":0");
     }
     admin.get(&format!("{NAMESPACES}/t.low")).await.problem(404, "namespace-not-found");
+    for (key, value) in [("t:float", "500.0"), ("t:json", "\"500\"")] {
+        assert_eq!(redis.ask(&format!("SETNX {key} {value}")).await, ":0");
+        assert_eq!(redis.ask(&format!("INCR {key}")).await, ":501", "{value} is a seed");
+    }
     assert_eq!(pipeline(&mut redis, "SETNX t:a 100\nINCR t:a").await, [":0", ":101"]);
     assert!(redis.ask("INCRBY odd:a 2").await.contains("aren't consecutive"));
     assert_eq!(pipeline(&mut redis, "SET odd:a 501 NX\nINCR odd:a").await, ["$-1", ":503"]);
