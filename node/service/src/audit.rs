@@ -45,11 +45,24 @@ impl AuditLog {
         details: String,
         change: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
+        self.record_if_found(by, action, details, change, |_| true).await
+    }
+
+    /// Like [`Self::record`], for a change that says in its result whether its subject exists. If not, it has failed.
+    pub(crate) async fn record_if_found<T, E: ChangeError + From<StoreError>>(
+        &self,
+        by: &Identity,
+        action: &str,
+        details: String,
+        change: impl Future<Output = Result<T, E>>,
+        is_found: fn(&T) -> bool,
+    ) -> Result<T, E> {
         let entry = self.begin(by, action, details.clone()).await;
         write_line(by, action, &details, self.store.is_none()).await;
         let entry = entry?;
         let outcome = change.await;
-        self.end(entry, has_succeeded(&outcome)).await;
+        let succeeded = outcome.as_ref().map_or_else(|_| has_succeeded(&outcome), |done| Some(is_found(done)));
+        self.end(entry, succeeded).await;
         outcome
     }
 
@@ -116,7 +129,7 @@ async fn write_line(by: &Identity, action: &str, details: &str, is_only_record: 
     }
     tracing::info!(
         target: AUDIT_TARGET,
-        key_name = %name_of(by), key_id = by.key_id, action, details,
+        key_name = name_of(by), key_id = by.key_id, action, details,
         "an administrative change was requested"
     );
     if is_only_record { log::written().await } else { log::written_within(LOG_PATIENCE).await }

@@ -50,7 +50,8 @@ impl ManageDomains {
     /// Removes a domain. Returns whether it existed.
     pub async fn remove(&self, by: &Permit<Administer>, pattern: &HostPattern) -> Result<bool, StoreError> {
         let removing = self.store.remove_domain(pattern);
-        let existed = self.audit.record(by, "domain.remove", pattern.as_str().to_owned(), removing).await?;
+        let details = pattern.as_str().to_owned();
+        let existed = self.audit.record_if_found(by, "domain.remove", details, removing, |existed| *existed).await?;
         self.refresh().await.map(|()| existed)
     }
 

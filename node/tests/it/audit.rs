@@ -43,6 +43,10 @@ async fn check_all_changes(admin: &Client) {
     assert!(entries.iter().all(|entry| entry["succeeded"] == (entry["action"] != "cluster.remove")), "{entries:?}");
     assert_eq!((&entries[2]["key_id"], &entries[3]["key_name"]), (&json!(2), &json!("admin")));
     assert!(!["sesame", "stint_"].iter().any(|secret| rest.to_string().contains(secret)), "{rest}");
+
+    admin.delete("/api/v1/domains/unknown.example").await.problem(404, "not-found");
+    let last = &admin.get("/api/v1/audit?limit=1").await.json()["entries"][0];
+    assert!(last["details"] == "unknown.example" && last["succeeded"] == false, "{last}");
 }
 
 #[tokio::test]
