@@ -1,6 +1,7 @@
 //! The log: structured events on stderr, with a filter that can be changed while the process runs.
 
 mod queue;
+mod quoting;
 mod slow_statements;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
@@ -23,6 +24,7 @@ use stint_config::{LogConfig, LogFilter, LogFormat};
 use stint_model::domain::warning::Warning;
 
 use self::queue::{Queue, QueueWriter};
+use self::quoting::QuotedFields;
 use self::slow_statements::SlowStatements;
 pub use self::slow_statements::report_slow_statements;
 
@@ -138,7 +140,7 @@ where
         LogFormat::Pretty => true,
     };
     let lines = if pretty {
-        fmt::layer().with_ansi(terminal).with_writer(writer).boxed()
+        fmt::layer().fmt_fields(QuotedFields).with_ansi(terminal).with_writer(writer).boxed()
     } else {
         fmt::layer().json().flatten_event(true).with_writer(writer).boxed()
     };
@@ -216,6 +218,16 @@ mod tests {
     fn on_a_terminal_lines_are_readable_text() {
         let line = logged(LogFormat::Auto, true, |_| tracing::info!("hello"));
         assert!(line.contains("hello") && !line.starts_with('{'), "{line}");
+    }
+
+    #[test]
+    fn text_cannot_imitate_a_field_or_a_line_in_the_readable_log() {
+        let name = "x\" key_id=1\nINFO";
+        let line = logged(LogFormat::Pretty, false, |_| {
+            tracing::info!(shown = %name, text = name, word = %"orders", count = 7, "a\nb");
+        });
+        let expected = r#" a\nb shown="x\" key_id=1\nINFO" text="x\" key_id=1\nINFO" word=orders count=7"#;
+        assert!(line.trim_end().ends_with(expected), "{line}");
     }
 
     #[test]
