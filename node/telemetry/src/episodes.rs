@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use stint_model::domain::timestamp::UnixMs;
+use stint_ports::throttle::Throttle;
 
 /// The usual time between two reviews.
 pub const REVIEW_EVERY: Duration = Duration::from_secs(10);
@@ -75,6 +76,21 @@ impl<C: Clone + Eq + Hash> Episodes<C> {
             std::mem::take(&mut episode.is_ongoing)
         });
         reviews
+    }
+}
+
+/// Limits a message that thousands of tasks may want to log at once, such as one for each namespace, to five lines a
+/// minute. Unlike [`Episodes`], it needs no reviews.
+#[derive(Debug, Default)]
+pub struct LineLimit(Mutex<Throttle<()>>);
+
+impl LineLimit {
+    /// Calls `log` with the number of lines that were skipped before this one, unless the limit is reached at the
+    /// monotonic time `now`. Returns whether it did.
+    pub fn log(&self, now: Duration, log: impl FnOnce(Option<u64>)) -> bool {
+        let Some(((), skipped)) = self.0.lock().pass(now, Some(())) else { return false };
+        log(skipped);
+        true
     }
 }
 

@@ -38,6 +38,8 @@ pub(super) struct Refill {
     demand: Demand,
     /// Since when the reserved IDs have been too few for the measured rate.
     short_since: Option<Duration>,
+    /// Whether the log has a line about the current refusal, and so needs one about its end.
+    is_refusal_logged: bool,
 }
 
 impl Refill {
@@ -59,6 +61,7 @@ impl Refill {
             stop,
             demand: Demand::new(),
             short_since: None,
+            is_refusal_logged: false,
         }
     }
 
@@ -79,12 +82,9 @@ impl Refill {
                     break;
                 }
                 if !filled && !refused {
-                    tracing::warn!(
-                        namespace = %supply.namespace,
-                        "no block of IDs: the namespace is exhausted or paused, or its quota is reached"
-                    );
+                    self.log_refusal();
                 }
-                if filled && refused && !self.stop.is_cancelled() {
+                if filled && std::mem::take(&mut self.is_refusal_logged) && !self.stop.is_cancelled() {
                     tracing::info!(namespace = %supply.namespace, "the namespace has blocks of IDs again");
                 }
                 refused = !filled;
@@ -139,6 +139,7 @@ impl Refill {
         let advance = self.demand.block_size(options.headroom, options.min_block, max_advance);
         let wanted = advance.max(supply.waiting.lacking(|| supply.remaining())).min(options.max_block);
         let mut pause = FIRST_PAUSE;
+        let mut is_failure_logged = false;
         while !self.stop.is_cancelled() {
             measure(&supply, &mut self.demand, &*self.clock, was_refused || pause > FIRST_PAUSE);
             let taken = tokio::select! {
@@ -163,12 +164,12 @@ impl Refill {
                     supply.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
                     let elapsed = self.clock.monotonic().saturating_sub(started);
                     supply.metrics.refill_duration.record(elapsed);
-                    log_grant(&supply, block.len(), elapsed, pause > FIRST_PAUSE);
+                    log_grant(&supply, block.len(), elapsed, is_failure_logged);
                     return true;
                 }
                 Err(NoBlock::Ended(ended)) => {
                     if !ended.is_temporary() {
-                        tracing::error!(namespace = %supply.namespace, ?ended, "this node gets no more IDs");
+                        self.log_end(&ended);
                     }
                     supply.note_answer(true);
                     supply.arrivals.send_modify(|arrivals| arrivals.ended = Some(ended));
@@ -182,10 +183,7 @@ impl Refill {
                     continue;
                 }
                 // Logged only once, because each namespace retries every second.
-                Err(error) if pause == FIRST_PAUSE => {
-                    let namespace = &supply.namespace;
-                    tracing::warn!(%namespace, error = %Chain(&error), "could not get a block of IDs; trying again");
-                }
+                Err(error) if pause == FIRST_PAUSE => is_failure_logged = self.log_failure(&error),
                 Err(_) => {}
             }
             tokio::select! {
@@ -194,6 +192,30 @@ impl Refill {
             }
         }
         true
+    }
+
+    /// Returns whether the line was written.
+    fn log_failure(&self, error: &NoBlock) -> bool {
+        let namespace = &self.supply.namespace;
+        self.supply.metrics.refill_lines.failed.log(self.clock.monotonic(), |skipped| {
+            tracing::warn!(%namespace, error = %Chain(error), skipped, "could not get a block of IDs; trying again");
+        })
+    }
+
+    fn log_refusal(&mut self) {
+        self.is_refusal_logged = self.supply.metrics.refill_lines.refused.log(self.clock.monotonic(), |skipped| {
+            tracing::warn!(
+                namespace = %self.supply.namespace,
+                skipped,
+                "no block of IDs: the namespace is exhausted or paused, or its quota is reached"
+            );
+        });
+    }
+
+    fn log_end(&self, ended: &Ended) {
+        self.supply.metrics.refill_lines.ended.log(self.clock.monotonic(), |skipped| {
+            tracing::error!(namespace = %self.supply.namespace, ?ended, skipped, "this node gets no more IDs");
+        });
     }
 
     /// Discards all reserved IDs, because after a database failover, other nodes may get the same ones.
@@ -209,9 +231,9 @@ impl Refill {
     }
 }
 
-fn log_grant(supply: &Supply, size: u64, elapsed: Duration, has_failed: bool) {
+fn log_grant(supply: &Supply, size: u64, elapsed: Duration, is_failure_logged: bool) {
     let (namespace, elapsed_ms) = (&supply.namespace, milliseconds(elapsed));
-    if has_failed {
+    if is_failure_logged {
         tracing::info!(%namespace, size, elapsed_ms, "got a block of IDs again");
     } else {
         tracing::debug!(%namespace, size, elapsed_ms, "got a block of IDs");

@@ -11,6 +11,7 @@ use stint_idgen::allocator::NamespaceName;
 use tokio::time::Instant;
 
 use super::{Family, Registry};
+use crate::episodes::LineLimit;
 use crate::failing::TaskMonitor;
 
 /// How long the reserved IDs last, by namespace and source. This copy exists because gauges can't be read back.
@@ -26,10 +27,23 @@ pub struct Headroom {
     pub is_starved: bool,
 }
 
+/// Limits the log lines about missing blocks, for all namespaces of a source together. Each message has its own limit,
+/// so that tenants at their quota don't hide an outage.
+#[derive(Debug, Default)]
+pub struct RefillLines {
+    /// A request for a block has failed.
+    pub failed: LineLimit,
+    /// The source has no block for now.
+    pub refused: LineLimit,
+    /// The source will never have a block again.
+    pub ended: LineLimit,
+}
+
 /// Metrics of one source of IDs.
 #[derive(Clone, Debug)]
 pub struct IdMetrics {
     pub refills: TaskMonitor,
+    pub refill_lines: Arc<RefillLines>,
     /// `stint_ids_issued_total{namespace="links"}`: issued link keys. This counter has its own field because every new
     /// link increments it.
     pub issued_to_links: Counter,
@@ -73,6 +87,7 @@ impl IdMetrics {
         );
         Self {
             refills: registry.failures.monitor("reserve IDs"),
+            refill_lines: Arc::default(),
             issued_to_links: registry.counter("stint_ids_issued_total", &[("namespace", "links"), ("source", source)]),
             stalls: registry.counter("stint_id_stalls_total", &[]),
             refill_duration: registry.histogram("stint_id_refill_duration_seconds", &[]),

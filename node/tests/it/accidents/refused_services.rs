@@ -93,3 +93,26 @@ async fn a_key_that_was_revoked_in_the_database_is_named() {
     assert_eq!(refusals(&fleet.allocators), ["forbidden http old \"blog\" -", "unauthorized http old \"blog\" -"]);
     assert!(!fleet.allocators.log("serve-1").contains("unknown or missing"), "a scanner gets no line");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_namespaces_without_blocks_share_five_lines_for_each_cause() {
+    let mut cluster = Cluster::of(1).start_all().await;
+    let node = cluster.serve(1, &[]).await;
+    let admin = &node.client();
+    admin.post("/api/v1/patterns", &json!({ "pattern": "tenant.*" })).await;
+    let ask = async |namespace: String, count| {
+        admin.post("/api/v1/ids", &json!({ "namespace": namespace, "count": count })).await.status.as_u16()
+    };
+    for number in 0..12 {
+        let small = format!("small-{number}");
+        admin.post("/api/v1/namespaces", &json!({ "name": small, "quota": 1 })).await;
+        assert_eq!((ask(small.clone(), 1).await, ask(small, 1).await), (200, 409));
+        assert_eq!(ask(format!("tenant.{number}"), 1).await, 200);
+    }
+
+    cluster.take(1).kill().await;
+    assert_eq!(in_parallel(12, 0..12, |number| ask(format!("tenant.{number}"), 10_000)).await, [503; 12]);
+    let lines = |text| cluster.lines("serve-1", text).len();
+    eventually("the failures are logged", || async { lines("could not get a block of IDs") >= 5 }).await;
+    assert_eq!((lines("could not get a block of IDs"), lines("no block of IDs: the namespace")), (5, 5));
+}
