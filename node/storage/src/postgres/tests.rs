@@ -9,7 +9,7 @@ mod sharding;
 use std::time::Duration;
 
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{LinkStore as _, NewLink};
+use stint_model::ports::link_store::{LinkStore as _, NewLink, VisitOutcome};
 use stint_tasks::lifecycle::Tasks;
 use stint_testbed::postgres::{migrated_database, shared};
 use stint_testbed::tcp_proxy::TcpProxy;
@@ -114,6 +114,24 @@ async fn deleting_erases_what_the_link_held() {
     let left = "SELECT json_object_keys(json_strip_nulls(to_json(links))) FROM links";
     let left: Vec<String> = sqlx::query_scalar(left).fetch_all(&store.servers.primary().unwrap().pool).await.unwrap();
     assert_eq!(left, ["key", "created_at", "owner_id", "version", "nonce", "alias", "naming"]);
+}
+
+#[tokio::test]
+async fn visits_wait_for_a_locked_link_again_after_skipping_it() {
+    let (store, ()) = fresh().await;
+    store.create(vec![new(1).limited_to(5, 0)]).await.unwrap();
+    let mut lock = store.servers.primary().unwrap().pool.begin().await.unwrap();
+    sqlx::query("SELECT FROM links FOR UPDATE").execute(&mut *lock).await.unwrap();
+    let visit = async || store.count_visits(vec![key(1)]).await.unwrap();
+    assert_eq!(visit().await, [VisitOutcome::Locked]);
+
+    let keep_visiting = async { while visit().await == [VisitOutcome::Locked] {} };
+    let release = async {
+        until_one_waits(&store).await;
+        lock.commit().await.unwrap();
+    };
+    tokio::join!(keep_visiting, release);
+    assert_eq!(number(&store, "SELECT sum(visits)::bigint FROM links").await, 1);
 }
 
 #[tokio::test]

@@ -1,9 +1,10 @@
 //! Counts the visits of links with a limit, many in one statement.
 //!
 //! Nodes wait for each other's locks, so that each gets its turn at a popular link. But a link that stays locked must not
-//! hold up the others of its batch. So the wait is short, and batches with such a link skip whatever is locked.
+//! hold up the others of its batch. So the wait is short, and after a timeout, batches with such a link skip whatever is
+//! locked for a second.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -47,30 +48,32 @@ const COUNT_UNLOCKED: &str = count!(
 );
 /// A statement that waited longer than this has waited for the whole table, which can't be skipped.
 const TABLE_IS_LOCKED_AFTER: Duration = Duration::from_secs(2);
-/// How many locked links a node remembers. Forgetting one only costs a short wait.
-const MAX_LOCKED: usize = 1_024;
+/// How long after a lock timeout a node skips the link instead of waiting for it.
+///
+/// While commits are slow, a popular link is always locked, because Postgres hands it from one waiting node to the next.
+/// A node that only skips is never in that queue, and its visitors would all fail. So skipping doesn't extend this time.
+const SKIPPED_FOR: Duration = Duration::from_secs(1);
 
-/// The links that were locked at the last attempt to count their visits.
+/// The links that this node has recently waited for in vain, each with the time of that timeout.
 #[derive(Debug, Default)]
-pub(super) struct LockedLinks(Mutex<HashSet<i64>>);
+pub(super) struct LockedLinks(Mutex<HashMap<i64, Instant>>);
 
 impl LockedLinks {
     fn has_any(&self, keys: &[i64]) -> bool {
-        let locked = self.0.lock();
-        keys.iter().any(|key| locked.contains(key))
+        let mut locked = self.0.lock();
+        locked.retain(|_, timed_out| timed_out.elapsed() < SKIPPED_FOR);
+        keys.iter().any(|key| locked.contains_key(key))
     }
 
-    fn update(&self, keys: &[i64], granted: &BTreeMap<i64, Option<i64>>) {
+    /// Forgets the links that the batch could lock. If the batch has `timed_out`, remembers those that it then skipped.
+    fn update(&self, granted: &[(i64, Option<i64>)], timed_out: Option<Instant>) {
         let mut locked = self.0.lock();
-        if locked.len() > MAX_LOCKED {
-            locked.clear();
-        }
-        for key in keys {
-            if granted.get(key) == Some(&None) {
-                locked.insert(*key)
-            } else {
-                locked.remove(key)
-            };
+        for (key, visits) in granted {
+            if visits.is_some() {
+                locked.remove(key);
+            } else if let Some(at) = timed_out {
+                locked.insert(*key, at);
+            }
         }
     }
 }
@@ -88,18 +91,22 @@ impl PgStore {
         let (wanted, visits) = (&wanted, &visits);
         let count = |pool: PgPool| async move {
             let run = |statement: &'static str| sqlx::query_as(statement).bind(wanted).bind(visits).fetch_all(&pool);
+            let mut timed_out = None;
             if !self.locked_links.has_any(wanted) {
                 let began = Instant::now();
                 match run(COUNT).await {
-                    Err(error) if code(&error) == Some("55P03") && began.elapsed() < TABLE_IS_LOCKED_AFTER => {}
+                    Err(error) if code(&error) == Some("55P03") && began.elapsed() < TABLE_IS_LOCKED_AFTER => {
+                        timed_out = Some(Instant::now());
+                    }
                     counted => return counted,
                 }
             }
-            run(COUNT_UNLOCKED).await
+            let granted = run(COUNT_UNLOCKED).await?;
+            self.locked_links.update(&granted, timed_out);
+            Ok(granted)
         };
         let granted: Vec<(i64, Option<i64>)> = self.run_unrepeatable("count visits", count).await?;
         let mut left: BTreeMap<i64, Option<i64>> = granted.into_iter().collect();
-        self.locked_links.update(wanted, &left);
         // If several requests want a visit of the same link, the earliest requests get the remaining visits.
         let outcomes = keys.into_iter().map(|key| match left.get_mut(&key.get()) {
             None => VisitOutcome::NotLimited,
