@@ -28,6 +28,9 @@ pub(super) async fn watch(tracker: Arc<Tracker>, index: usize, stop: Cancellatio
         loop {
             if server.may_be_primary {
                 probe.renew(if tracker.primary().is_some() { CONNECTION_AGE } else { CONNECTION_AGE_IN_SEARCH }).await;
+            } else if tracker.state().seen[index].exclusion.is_some() {
+                // After a switchover, the old connection leads to the promoted server, but the name may lead to a replica.
+                probe.renew(CONNECTION_AGE).await;
             }
             probe.reads_record = tracker.state().needs_record_of(index);
             let check = probe.check().await;
