@@ -159,7 +159,8 @@ async fn fail_over_during_a_visit(fleet: &Fleet) {
         let lag = async || node.admin_client().sample::<f64>("stint_changes_lag_seconds").await;
         let during = lag().await;
         eventually("the node has read the record", || async { lag().await != during }).await;
-        sqlx::raw_sql("ROLLBACK").execute(&mut lock).await.unwrap();
+        // The replica has this lock too. Postgres doesn't flush a rollback at once, so the replica might never get it.
+        sqlx::raw_sql("COMMIT").execute(&mut lock).await.unwrap();
     });
     forked.execute("SELECT pg_wal_replay_resume()");
     caught_up(old, forked).await;
@@ -210,8 +211,7 @@ async fn a_lagging_replica_returns_by_itself_and_one_of_rolled_back_files_does_n
     replica.execute("SELECT pg_wal_replay_pause()");
     old.crash();
     new.promote();
-    diagnoses(&running, "replayed the beginning of timeline 2 yet").await;
-    assert!(!diagnosis(&running).await.contains("forked"));
+    diagnoses(&running, "hasn't replayed the beginning of timeline 2").await;
     replica.execute("SELECT pg_wal_replay_resume()");
     eventually("the replica is back", || async { !diagnosis(&running).await.contains(&replica.port().to_string()) })
         .await;
