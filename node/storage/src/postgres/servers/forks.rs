@@ -67,19 +67,18 @@ impl TimelineRecord {
         self.0.split(' ').next().and_then(|number| number.parse().ok()).unwrap_or(0)
     }
 
-    /// Why a replica with this record must not be read beside a primary with the record `own`. `has_log_to_replay` says
-    /// that it may only be lagging.
-    pub(super) fn objection(&self, own: &Self, has_log_to_replay: bool) -> Option<String> {
+    /// Why a replica with this record must not be read beside a primary with the record `own`. An older record
+    /// doesn't show whether the replica lags or has forked, because both can have log that they haven't replayed.
+    pub(super) fn objection(&self, own: &Self) -> Option<String> {
         let (its, timeline) = (self.number(), own.number());
         if self == own {
             None
         } else if its >= timeline {
             Some(format!("it has forked from the primary, and has another timeline {its}: rewind or rebuild it"))
-        } else if has_log_to_replay {
-            Some(format!("it hasn't replayed the beginning of timeline {timeline} yet"))
         } else {
             Some(format!(
-                "it doesn't follow timeline {timeline}: point it at the primary, and rewind or rebuild it if it has forked"
+                "it hasn't replayed the beginning of timeline {timeline}: unless it only lags, point it at the primary, \
+                 and rewind or rebuild it if it has forked"
             ))
         }
     }

@@ -124,11 +124,6 @@ impl Measure<'_> {
             && self.history.seen > Some(answered_at)
     }
 
-    /// Whether a replica has received log that it hasn't replayed, or is known to receive the primary's.
-    pub(super) fn has_log_to_replay(&self, progress: &Progress) -> bool {
-        progress.paused || progress.received > Some(progress.replayed) || progress.following >= self.timeline
-    }
-
     /// Why a replica with this lag must not be read.
     pub(super) fn objection(&self, progress: &Progress, lag: Duration) -> Option<String> {
         if let (Some(followed), Some(timeline)) = (progress.following, self.timeline)

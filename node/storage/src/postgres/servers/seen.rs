@@ -89,7 +89,7 @@ impl Seen {
             _ if !measure.has_primary => None,
             Some(_) => Some(Ahead::OBJECTION.to_owned()),
             None if check.record.is_none() => Some("its table `settings` is locked".to_owned()),
-            None => self.record.objection(&measure.record, measure.has_log_to_replay(progress)),
+            None => self.record.objection(&measure.record),
         };
         fork.or_else(|| measure.objection(progress, measured.lag))
     }

@@ -64,7 +64,7 @@ async fn a_promoted_replica_is_found_and_the_old_primary_is_never_written_to_aga
     old.launch();
     for node in [&one, &two] {
         node.leaves_out(&old, "an old primary, on timeline 1").await;
-        node.leaves_out(&third, "it doesn't follow timeline 2").await;
+        node.leaves_out(&third, "it hasn't replayed the beginning of timeline 2").await;
         node.has_primary(&new, 2).await;
     }
     // A late error from the old primary must not affect the new one.

@@ -181,14 +181,15 @@ async fn a_replica_that_was_ahead_stays_out_until_it_has_moved_to_a_position_of_
 }
 
 #[tokio::test(start_paused = true)]
-async fn beside_a_primary_only_its_own_record_counts_and_lag_is_not_called_a_fork() {
+async fn beside_a_primary_only_its_own_record_counts() {
     let tracker = with_primary();
     let with =
         |progress, value| Ok(Check { record: Some(TimelineRecord::new(value)), ..check(Role::Replica(progress)) });
     let lagging = Progress { replayed: 50, received: Some(100), ..Progress::default() };
+    let lags_or_has_forked = "it hasn't replayed the beginning of timeline 1: unless it only lags";
     for (progress, value, expected) in [
-        (lagging, None, "it hasn't replayed the beginning of timeline 1 yet"),
-        (Progress::default(), None, "it doesn't follow timeline 1"),
+        (lagging, None, lags_or_has_forked),
+        (Progress::default(), None, lags_or_has_forked),
         (Progress { replayed: 100, ..Progress::default() }, Some("1 0 815"), "it has forked"),
     ] {
         tracker.record(2, with(progress, value));
