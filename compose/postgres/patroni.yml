@@ -21,8 +21,8 @@ postgresql:
   pg_hba:
     - local all postgres peer
     - host replication replicator samenet scram-sha-256
-    # pg_rewind connects as the superuser.
-    - host postgres postgres samenet scram-sha-256
+    # pg_rewind connects as the superuser. So do dumps and restores, which need both databases.
+    - host postgres,stint postgres samenet scram-sha-256
     - host stint stint samenet scram-sha-256
 
 # Patroni reads this section once, when it creates the cluster. Change `dcs` later with `patronictl edit-config`.

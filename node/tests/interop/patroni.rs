@@ -1,4 +1,4 @@
-//! Patroni replaces the primary without a person, and no confirmed link is lost.
+//! Patroni replaces the primary without a person, and no confirmed link is lost. A backup can be restored there.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::support::fleet::{followed, ready};
-use crate::support::{Client, Cluster, in_parallel, run};
+use crate::support::{Client, Cluster, Redis, commands, in_parallel, run, shell};
 
 /// The source of link keys of each node. Keys from Postgres are the ones that a failover could repeat.
 const SOURCES: [&str; 2] = ["raft", "postgres"];
@@ -123,6 +123,33 @@ async fn no_confirmed_link_is_lost_in_a_switchover_a_kill_of_the_leader_and_its_
     let last = format!("SELECT count(*) FROM links WHERE url = '{}'", confirmed.last().expect("there are links").url);
     let has_it = || async { (patroni.execute(second, "stint", &last) == "1").then_some(()) };
     patroni.wait_for("the last link on the old leader", has_it).await;
+
+    for node in nodes {
+        node.kill().await;
+    }
+    the_superuser_dumps_and_restores_over_the_network(&patroni).await;
+}
+
+async fn the_superuser_dumps_and_restores_over_the_network(patroni: &Patroni) {
+    let leader = patroni.complete().await;
+    let port = patroni.execute(leader, "postgres", "SHOW port");
+    let redis = Redis::start();
+    let redis_url = redis.url();
+    let dir = tempfile::tempdir().unwrap();
+    let environment = [
+        ("PGHOST", "127.0.0.1"),
+        ("PGPORT", &port),
+        ("PGUSER", "postgres"),
+        // The testbed's PATRONI_SUPERUSER_PASSWORD.
+        ("PGPASSWORD", "first"),
+        ("REDIS_URL", &redis_url),
+    ];
+    let count_links = || patroni.execute(leader, "stint", "SET ROLE stint; SELECT count(*) FROM links");
+    let dumped = count_links();
+    shell(&commands("running/backup.md", "back up a fleet"), dir.path(), &environment).await;
+    patroni.execute(leader, "stint", "TRUNCATE links CASCADE");
+    shell(&commands("running/backup.md", "restore a fleet"), dir.path(), &environment).await;
+    assert_eq!(count_links(), dumped);
 }
 
 /// Kills the leader when it has commits that no replica has. If nodes confirmed those, they are lost.

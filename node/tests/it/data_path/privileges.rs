@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::support::connecting::{assert_says, migrate, serve, stint};
 use crate::support::fleet::{create, create_eventually, followed};
-use crate::support::{Postgres, eventually, last_line};
+use crate::support::{Postgres, Redis, commands, eventually, last_line, shell};
 
 /// A new project on Supabase. `project` stands for its role `postgres`, which is no superuser.
 const SUPABASE: &str = "
@@ -146,4 +146,30 @@ async fn a_link_that_a_constraint_refuses_does_not_fail_the_others_of_its_batch(
     let results = node.client().post("/api/v1/links/bulk", &rows).await.json();
     let statuses: Vec<_> = results.as_array().unwrap().iter().map(|result| result["status"].clone()).collect();
     assert_eq!(statuses, (0..40).map(|number| if number == 13 { 500 } else { 201 }).collect::<Vec<u16>>());
+}
+
+#[tokio::test]
+async fn the_documented_restore_drops_no_database_that_its_role_can_not_connect_to() {
+    let server = Postgres::start();
+    let redis = Redis::start();
+    let dir = tempfile::tempdir().unwrap();
+    let port = server.port().to_string();
+    let redis_url = redis.url();
+    let environment = [("PGHOST", "127.0.0.1"), ("PGPORT", &port), ("PGUSER", "postgres"), ("REDIS_URL", &redis_url)];
+    let run = async |commands: &str| shell(commands, dir.path(), &environment).await;
+    let restore = commands("running/backup.md", "restore a fleet");
+    server.execute("CREATE DATABASE stint");
+    server.execute_on("stint", "CREATE TABLE links AS SELECT 'dumped' AS url");
+    run(&commands("running/backup.md", "back up a fleet")).await;
+    server.execute_on("stint", "UPDATE links SET url = 'newer'");
+
+    server.execute("ALTER DATABASE stint ALLOW_CONNECTIONS false");
+    let refused = run(&format!("! {{ {restore}\n}}")).await;
+    assert_says(&String::from_utf8_lossy(&refused.stderr), &["is not currently accepting connections"]);
+    server.execute("ALTER DATABASE stint ALLOW_CONNECTIONS true");
+    assert_eq!(server.execute_on("stint", "TABLE links"), "newer");
+
+    server.execute("DROP DATABASE stint");
+    run(&restore).await;
+    assert_eq!(server.execute_on("stint", "TABLE links"), "dumped", "a missing database stops nothing");
 }
