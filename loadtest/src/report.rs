@@ -12,7 +12,7 @@ mod words;
 use std::fmt;
 use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, Utc};
+use jiff::Timestamp;
 use serde::Serialize;
 
 use self::details::Details;
@@ -159,7 +159,7 @@ impl Summary {
     /// The verdict on a run that has no results.
     pub(crate) fn unfinished(options: &Options, why: String) -> Self {
         let scenario = if options.smoke { "smoke" } else { options.scenario.as_str() };
-        let started_at = timestamp(Utc::now());
+        let started_at = timestamp(Timestamp::now());
         Self { scenario, name: scenario.to_owned(), started_at, broken: vec![why], ..Self::default() }
     }
 
@@ -221,6 +221,19 @@ impl fmt::Display for Summary {
 }
 
 /// A time such as `2027-01-04T08:15:00.250Z`.
-fn timestamp(time: DateTime<Utc>) -> String {
-    time.to_rfc3339_opts(SecondsFormat::Millis, true)
+fn timestamp(time: Timestamp) -> String {
+    format!("{time:.3}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_written_in_utc_with_a_fixed_number_of_digits() {
+        let began: Timestamp = "2027-01-04T09:15:00+01:00".parse().unwrap();
+        assert_eq!(timestamp(began), "2027-01-04T08:15:00.000Z");
+        assert_eq!(timestamp(began + Duration::from_micros(250_900)), "2027-01-04T08:15:00.250Z");
+        assert_eq!(words::clock(began, Duration::from_secs(61)), "08:16:01");
+    }
 }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::{Barrier, Semaphore};
 use tokio::time::Instant;
@@ -83,7 +83,7 @@ pub(crate) struct Run {
     pub(crate) times: Mutex<Times>,
     pub(crate) failures: Mutex<Failures>,
     counts: Mutex<Counts>,
-    began_at: OnceLock<DateTime<Utc>>,
+    began_at: OnceLock<Timestamp>,
     /// A part of every alias, so that different runs don't conflict.
     token: String,
     next_user: AtomicUsize,
@@ -247,9 +247,9 @@ impl Run {
     }
 
     /// The time on the clock when the load began. The first call begins it.
-    pub(crate) fn begin(&self) -> DateTime<Utc> {
+    pub(crate) fn begin(&self) -> Timestamp {
         self.pacer.began();
-        *self.began_at.get_or_init(Utc::now)
+        *self.began_at.get_or_init(Timestamp::now)
     }
 
     /// The counts so far.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use jiff::Timestamp;
 use serde::Serialize;
 
 use super::verdict::SHARES;
@@ -32,7 +32,7 @@ pub(super) struct Details {
     /// A correct answer that took longer than this is late.
     pub(super) late_ms: f64,
     #[serde(skip)]
-    pub(super) began: DateTime<Utc>,
+    pub(super) began: Timestamp,
     #[serde(skip)]
     pub(super) disturbances: Vec<Disturbance>,
     /// The limit for p99, if there is one.

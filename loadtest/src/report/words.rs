@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use jiff::Timestamp;
 
 use super::{Drift, Summary};
 use crate::numbers::{number, time, time_ms, whole};
@@ -81,7 +81,7 @@ impl Drift {
 }
 
 /// A disturbance as a sentence. `late` is the time above which an answer is late.
-pub(super) fn disturbance(it: &Disturbance, targets: &[Target], began: DateTime<Utc>, late: Duration) -> String {
+pub(super) fn disturbance(it: &Disturbance, targets: &[Target], began: Timestamp, late: Duration) -> String {
     let endings = it.endings;
     let parts = [
         (endings.failed, "failed".to_owned()),
@@ -105,6 +105,6 @@ pub(super) fn disturbance(it: &Disturbance, targets: &[Target], began: DateTime<
 }
 
 /// The time of day at `offset` after the start.
-pub(super) fn clock(began: DateTime<Utc>, offset: Duration) -> String {
-    (began + offset).format("%H:%M:%S").to_string()
+pub(super) fn clock(began: Timestamp, offset: Duration) -> String {
+    (began + offset).strftime("%H:%M:%S").to_string()
 }
