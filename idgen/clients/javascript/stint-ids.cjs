@@ -284,6 +284,8 @@ class Ids {
 
   /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
   #take() {
+    // Next.js' Cache Components would otherwise prerender a route with this ID, and send it to all visitors.
+    if (globalThis.fetch?.__nextPatched) randomUUID();
     const isAging = this.#maxAge !== Infinity && this.#dropExpired();
     if (this.#ranges.length === 0) return undefined;
     const range = this.#ranges[this.#ranges.length - 1];

@@ -97,14 +97,25 @@ async fn every_client_says_why_stint_refuses() {
     .await;
 }
 
-#[tokio::test]
-async fn the_javascript_client_repeats_no_id_behind_the_cache_of_next_js() {
+/// Runs a JavaScript program against a new node, and returns the numbers that it prints.
+async fn run_script(name: &str) -> Vec<u64> {
     let node = TestNode::start().await;
     create_orders(&node.client()).await;
-    let (script, server) = (format!("{TESTS}/cached-fetch.mjs"), format!("http://{}", node.node.address));
+    let script = format!("{TESTS}/{name}");
+    let server = format!("http://{}", node.node.address);
     let output = Command::new("node").args([&script, &server, node.key.as_str(), "orders"]).output().await.unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let mut ids = numbers(String::from_utf8(output.stdout).unwrap().trim());
+    numbers(String::from_utf8(output.stdout).unwrap().trim())
+}
+
+#[tokio::test]
+async fn each_call_of_the_javascript_client_keeps_next_js_from_prerendering_its_route() {
+    assert_eq!(run_script("prerendering.mjs").await, [0]);
+}
+
+#[tokio::test]
+async fn the_javascript_client_repeats_no_id_behind_the_cache_of_next_js() {
+    let mut ids = run_script("cached-fetch.mjs").await;
     ids.sort_unstable();
     ids.dedup();
     assert_eq!(ids.len(), 506);
