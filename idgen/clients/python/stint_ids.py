@@ -45,6 +45,7 @@ _MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its ow
 _SLOTS = 16
 # Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
 _RESERVED_SLOTS = 4
+_PAUSE_AFTER_CRASH = 0.1  # seconds; without it, a lasting lack of memory would start threads in a loop
 _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
 _MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
@@ -540,7 +541,7 @@ class _Reserved:
         """Runs where no signal arrives, because an interrupted `Thread.start` can keep a lock that all threads need."""
         try:
             thread.start()
-        except RuntimeError:
+        except (RuntimeError, MemoryError):
             with self.lock:
                 if self.refiller is thread:
                     self.refiller = None
@@ -549,7 +550,23 @@ class _Reserved:
         with self.lock:
             if self.refiller is not threading.current_thread():
                 return  # An exception has interrupted `refill`.
-        self.request(count)
+        try:
+            self.request(count)
+        except BaseException:
+            self.abandon_refill()
+            raise
+
+    def abandon_refill(self) -> None:
+        """After an error such as `MemoryError`, frees the slot and lets the next call refill. Otherwise, none would."""
+        try:
+            if self.refiller is threading.current_thread():
+                self.release_slot()
+                time.sleep(_PAUSE_AFTER_CRASH)
+        finally:
+            with self.lock:
+                if self.refiller is threading.current_thread():
+                    self.refiller = None
+                    self.wake()
 
     def request(self, count: int) -> None:
         """Asks the servers until one issues IDs or all refuse."""
@@ -622,7 +639,12 @@ class _Reserved:
                 self.closed.wait(pause)
             if not self.has_ranges:
                 self.cluster.unreserved_slots.acquire()
-            self.cluster.slots.acquire()
+            try:
+                self.cluster.slots.acquire()
+            except MemoryError:  # Waiting needs memory.
+                if not self.has_ranges:
+                    self.cluster.unreserved_slots.release()
+                raise
         self.slot_uses += 1
         return not (self.ids._is_closed or self.cluster.is_inherited())
 

@@ -17,6 +17,7 @@ import java.util.Scanner;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -81,6 +82,11 @@ public class Program {
         }
         case "why" -> why();
         case "pickle" -> pickle();
+        case "break" -> breakHttpClients();
+        case "exhaust" -> {
+          failRefills(line[1].split(","));
+          yield "ok";
+        }
         case "pins" -> String.valueOf(pins());
         case "locale" -> {
           Locale.setDefault(Locale.forLanguageTag(line[1].replace('_', '-')));
@@ -149,6 +155,41 @@ public class Program {
       }
     }
     return true;
+  }
+
+  /** Ends the thread of each HttpClient, as an OutOfMemoryError can. Returns how many there were. */
+  private static String breakHttpClients() {
+    var all = Thread.getAllStackTraces().keySet().stream();
+    var selectors = all.filter(thread -> thread.getName().endsWith("SelectorManager")).toList();
+    selectors.forEach(Thread::interrupt);
+    while (selectors.stream().anyMatch(Thread::isAlive)) Thread.yield();
+    return String.valueOf(selectors.size());
+  }
+
+  /** Lets the next refill of each namespace die of an OutOfMemoryError, while it has a slot. */
+  private static void failRefills(String[] namespaces) {
+    try {
+      var idsOf = Ids.Client.class.getDeclaredMethod("ids", String.class);
+      var failures = Ids.class.getDeclaredField("failures");
+      idsOf.setAccessible(true);
+      failures.setAccessible(true);
+      Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {});
+      for (String name : namespaces) failures.set(idsOf.invoke(client, name), new FailsOnce());
+    } catch (ReflectiveOperationException error) {
+      throw new AssertionError(error);
+    }
+  }
+
+  /** A refill clears its failures when IDs arrive. */
+  private static final class FailsOnce extends ConcurrentHashMap<Object, Object> {
+    private boolean hasFailed;
+
+    @Override
+    public void clear() {
+      if (hasFailed) return;
+      hasFailed = true;
+      throw new OutOfMemoryError();
+    }
   }
 
   private static Duration time(String seconds) {

@@ -19,6 +19,8 @@ It reads commands from stdin and answers each with a line:
     why                                                    the last error and the client, as a log would show them
     pickle                                                 `same` if the last error survives serializing (Python, Java)
     pins                                                   whether a waiting call holds its thread (not Python, Go)
+    exhaust NAMESPACES                                     ok; the next refill of each runs out of memory (Python, Java)
+    break                                                  how many threads of HTTP clients it has ended (only Java)
     locale NAME                                            ok (only Java)
     fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
                                                            child's answer to `next` (Rust)
@@ -36,6 +38,7 @@ import itertools
 import os
 import pickle
 import sys
+import threading
 import traceback
 import urllib.parse
 import uuid
@@ -102,6 +105,22 @@ def pickled(error):
     return "same" if (repr(copy), vars(copy)) == (repr(error), vars(error)) else repr(copy)
 
 
+def fail_next_refill(namespace):
+    reserved = client._ids(namespace)._reserved()
+
+    def release_slot():
+        del reserved.release_slot
+        raise MemoryError
+
+    def post(server, count):
+        del reserved.post
+        reserved.release_slot = release_slot
+        return reserved.post(server, count)
+
+    reserved.post = post
+    threading.excepthook = lambda _: None
+
+
 last_error, authority, on_demand, started = None, None, False, []
 counter = itertools.count()
 background = concurrent.futures.ThreadPoolExecutor(1_000)
@@ -126,6 +145,9 @@ for line in sys.stdin:
             authority = urllib.parse.unquote(arguments[0])
         elif command == "start":
             started += [background.submit(client.next, name) for name in arguments[0].split(",")]
+        elif command == "exhaust":
+            for name in arguments[0].split(","):
+                fail_next_refill(name)
         elif command == "join":
             answer = ["failed" if call.exception() else call.result() for call in started]
             started.clear()

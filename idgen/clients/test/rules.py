@@ -12,6 +12,7 @@ import urllib.parse
 
 sys.dont_write_bytecode = True
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
+from exhaustion import DyingRefills, JavaExhaustion
 from kinds import Kinds
 from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
@@ -372,7 +373,7 @@ class SharingThreads:
         self.assertEqual(self.ask("pins"), "false")
 
 
-class Python(Rules, OwnPool, PythonConnections, Serializing, unittest.TestCase):
+class Python(Rules, OwnPool, PythonConnections, DyingRefills, Serializing, unittest.TestCase):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()
         drawn = self.draw(20)
@@ -385,7 +386,7 @@ class JavaScript(JavaScriptConnections, Rules, OwnPool, SharingThreads, unittest
     pass
 
 
-class Java(Rules, JavaReserves, Serializing, SharingThreads, unittest.TestCase):
+class Java(Rules, JavaReserves, JavaExhaustion, Serializing, SharingThreads, unittest.TestCase):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
         self.ask(f"locale {locale}")
