@@ -214,6 +214,23 @@ class Java(Package):
         with zipfile.ZipFile(jar) as files:
             self.assertEqual(files.read("META-INF/LICENSE"), LICENCE)
 
+    def test_a_program_on_the_module_path_gets_ids(self) -> None:
+        project = Project("java")
+        project.write("module-info.java", "module shop { requires stint; }")
+        project.write(
+            "Shop.java",
+            """package shop;
+            public class Shop {
+              public static void main(String[] arguments) {
+                var servers = java.util.List.of(System.getenv("STINT_SERVERS"));
+                System.out.println(new stint.Ids(servers, System.getenv("STINT_KEY"), "orders").next());
+              }
+            }""",
+        )
+        build = 'javac -p "$1" -d classes module-info.java Shop.java'
+        run = 'java -XX:TieredStopAtLevel=1 -p "$1:classes" -m shop/shop.Shop'
+        self.check_id(project.run(f"{build}\n{run}", f"stint-ids-{VERSION}.jar"))
+
     def test_the_bean_for_spring_gets_ids_and_is_closed_with_its_context(self) -> None:
         project = Project("java")
         project.copy("UseSpring.java")
