@@ -93,7 +93,7 @@ pub struct Options {
     pub bulk_rows: u32,
 
     /// The namespace of the scenario `ids`; it is created if necessary, and never deleted. If it has other than the
-    /// default settings, its name must begin with `loadtest` [default: loadtest]
+    /// default settings, its name must begin with `loadtest`. `snowflake` tests Snowflake IDs [default: loadtest]
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
 

@@ -32,7 +32,10 @@ pub(super) async fn draw(run: &Run, user: &mut GooseUser) -> Step {
     }
     let forms = IdForm::ALL.len() - usize::from(!ids.rules.has_ranges());
     let form = IdForm::ALL[usize::try_from(session.iteration / 2).unwrap_or_default() % forms];
-    let most = if ids.rules.kind == IdKind::Counter { MOST } else { MOST_OF_FEW };
+    let most = match ids.rules.kind {
+        IdKind::Counter | IdKind::Snowflake => MOST,
+        IdKind::Periodic | IdKind::Scrambled => MOST_OF_FEW,
+    };
     let varying = || if session.iteration.is_multiple_of(2) { 1 } else { session.rng.random_range(2..=most) };
     let count = options.count.unwrap_or_else(varying);
     let request = run.plan.api.draw(run.base(target), options.namespace(), count, form);

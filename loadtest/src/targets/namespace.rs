@@ -1,18 +1,21 @@
 //! Finds or creates the namespace of the scenario `ids`, and reads its settings.
 //!
 //! A run uses up IDs, and a namespace can't be deleted. So a name that doesn't begin with `loadtest` is accepted only
-//! for a namespace with the default settings, and never under a pattern.
+//! for a namespace with the default settings, and never under a pattern. Snowflake IDs come from the clock, so no run can
+//! use them up.
 
 use anyhow::{Context, anyhow, bail, ensure};
 use reqwest::RequestBuilder;
 
 use super::Target;
 use crate::cli::Options;
-use crate::verify::ids::IdRules;
+use crate::verify::ids::{IdKind, IdRules};
 use crate::wire::{Api, IdForm, Reply};
 
 /// Namespaces whose names begin with this are meant for load tests.
 const PREFIX: &str = "loadtest";
+/// The name under which nodes issue Snowflake IDs. It isn't a namespace that can be read or created.
+const SNOWFLAKE: &str = "snowflake";
 
 /// Makes sure that all targets can issue IDs of the namespace, and returns what is correct for them.
 pub(crate) async fn prepare(api: &Api, targets: &[Target], options: &Options) -> anyhow::Result<IdRules> {
@@ -24,6 +27,12 @@ pub(crate) async fn prepare(api: &Api, targets: &[Target], options: &Options) ->
     );
     let namespace = Namespace { api, target: &targets[0], name };
     let rules = match (namespace.target.port.is_none(), name.starts_with(PREFIX)) {
+        (has_http, _) if name == SNOWFLAKE => {
+            if has_http {
+                namespace.check_snowflake().await?;
+            }
+            IdRules { kind: IdKind::Snowflake, ..IdRules::default() }
+        }
         (true, true) => namespace.find_or_create(options.ordered).await?,
         (true, false) if !options.ordered => namespace.only_with_defaults().await?,
         // The Redis port doesn't tell a namespace's settings.
@@ -62,6 +71,12 @@ impl Namespace<'_> {
             _ => bail!(self.unexpected("issues no IDs", &drawn)),
         }
         self.read().await?.with_context(|| format!("the namespace `{}` was created, but isn't found", self.name))
+    }
+
+    async fn check_snowflake(&self) -> anyhow::Result<()> {
+        let drawn = self.send(self.api.draw(&self.target.base, self.name, 1, IdForm::Number)).await?;
+        ensure!(drawn.status == 200, self.unexpected("issues no IDs", &drawn));
+        Ok(())
     }
 
     async fn only_with_defaults(&self) -> anyhow::Result<IdRules> {

@@ -28,6 +28,7 @@ pub(crate) enum IdKind {
     Counter,
     Periodic,
     Scrambled,
+    Snowflake,
 }
 
 impl Default for IdRules {
@@ -44,7 +45,7 @@ impl IdRules {
 
     /// Whether `INCRBY` can draw more than one ID.
     pub(crate) fn is_consecutive(&self) -> bool {
-        self.kind != IdKind::Scrambled && self.stride == 1
+        matches!(self.kind, IdKind::Counter | IdKind::Periodic) && self.stride == 1
     }
 }
 
