@@ -9,7 +9,7 @@ use super::exchange::{Halt, Step};
 use super::user::session;
 use super::{create, follow};
 use crate::run::Run;
-use crate::verify::ledger::LinkKind;
+use crate::verify::ledger::{LinkKind, Outcome};
 
 /// Shortens and follows the next URL of the file. The last user who finds none ends the run.
 pub(super) async fn next_line(run: &Run, user: &mut GooseUser) -> Step {
@@ -20,7 +20,13 @@ pub(super) async fn next_line(run: &Run, user: &mut GooseUser) -> Step {
         }
         return Err(Halt::Over);
     };
-    // No outcome is expected, because the server may already have a link for the URL.
-    let link = create::send(run, user, url, None, LinkKind::Plain).await?;
+    let link = if run.plan.options.clean_up {
+        // These are real URLs. A real user of the same API key who shortens one of them would get the same plain link,
+        // which the clean-up then deletes. A separate link is never given to anybody else.
+        create::send(run, user, url, Some(Outcome::New), LinkKind::Separate).await?
+    } else {
+        // No outcome is expected, because the server may already have a link for the URL.
+        create::send(run, user, url, None, LinkKind::Plain).await?
+    };
     follow::elsewhere(run, user, link).await
 }
