@@ -26,6 +26,8 @@ const MOST_FAILURES: usize = 20;
 #[derive(Debug)]
 pub(crate) struct CleanUp {
     pub(crate) deleted: u64,
+    /// How many more links may exist, because requests to create them have failed with an unknown outcome.
+    pub(crate) unconfirmed: u64,
     /// A line for the failed checks, if links are left.
     pub(crate) broken: Option<String>,
 }
@@ -49,7 +51,8 @@ pub(crate) async fn clean_up(plan: &Plan, records: &Records) -> CleanUp {
     let deleted = deleted.into_inner();
     let left =
         |example| format!("{} of {} links weren't cleaned up, such as {example}", number(all - deleted), number(all));
-    CleanUp { deleted, broken: failures.first().map(left) }
+    let unconfirmed = records.unconfirmed_links.load(Ordering::Relaxed);
+    CleanUp { deleted, unconfirmed, broken: failures.first().map(left) }
 }
 
 /// Resets the link's statistics, and then deletes it. The clicks of a deleted link would stay in the totals for good.

@@ -6,6 +6,7 @@
 //! - [`report`]: the verdict as JSON, in words and as a page
 //! - `terminal`, `numbers`: write to stderr, and format numbers
 //! - `targets`: the servers' addresses, a check that they work, and the namespace for IDs
+//! - `connections`: the HTTP clients, and each user's own connections
 //! - `wire`, `resp`: requests and answers of the API, and of the Redis port
 //! - `pace`: when users send their requests
 //! - `run`: what all users of a run share: links, counts, times
@@ -25,6 +26,7 @@ pub mod session;
 
 mod attack;
 mod clean_up;
+mod connections;
 mod measurement;
 mod numbers;
 mod pace;

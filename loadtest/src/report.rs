@@ -21,7 +21,7 @@ pub(crate) use self::verdict::Findings;
 use crate::clean_up::CleanUp;
 use crate::cli::Options;
 use crate::measurement::Measurement;
-use crate::numbers::{milliseconds, per_second, rounded};
+use crate::numbers::{milliseconds, number, per_second, rounded};
 pub use crate::run::Failure;
 pub use crate::verify::limits::Limit;
 
@@ -43,7 +43,7 @@ pub struct Summary {
     pub followed: u64,
     /// How many codes, IDs and aliases were given out twice.
     pub duplicates: u64,
-    /// The median response time, until the response headers arrive or the request fails without them. With `--steady`,
+    /// The median response time, until the whole response has arrived or the request fails. With `--steady`,
     /// it counts from when the request was due.
     pub p50_ms: f64,
     /// The 95th percentile.
@@ -202,11 +202,22 @@ impl Summary {
         }
     }
 
+    /// See [`Times::mean_service`](crate::run::Times::mean_service).
+    pub(crate) const fn mean_service(&self) -> Duration {
+        self.details.mean_service
+    }
+
     pub(crate) fn was_interrupted(&self) -> bool {
         self.broken.iter().any(|line| line == INTERRUPTED)
     }
 
-    pub(crate) fn note_clean_up(&mut self, CleanUp { deleted, broken }: CleanUp) {
+    pub(crate) fn note_clean_up(&mut self, CleanUp { deleted, unconfirmed, broken }: CleanUp) {
+        if unconfirmed > 0 {
+            self.notes.push(format!(
+                "up to {} links may be left: the requests to create them failed, so their codes are unknown",
+                number(unconfirmed)
+            ));
+        }
         self.cleaned_up = Some(deleted);
         self.passed &= broken.is_none();
         self.broken.extend(broken);

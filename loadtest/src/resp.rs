@@ -19,7 +19,7 @@ const TEMPORARY_PROBLEMS: [&str; 3] = ["rate-limited:", "internal:", "database-r
 #[derive(Clone)]
 pub(crate) struct Port(Client);
 
-/// A user's connection to the Redis port. It is opened for the first command, and again after a lost answer.
+/// A user's connection to the Redis port. It is opened again after a lost answer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Connection(Option<MultiplexedConnection>);
 
@@ -77,14 +77,23 @@ impl fmt::Debug for Port {
 }
 
 impl Connection {
+    /// Connects in advance. If that fails, the first command tries again, and reports the error.
+    pub(crate) async fn open(&mut self, port: &Port) {
+        self.0 = port.connect().await.ok();
+    }
+
     /// Draws `count` consecutive IDs, and returns the last one.
     pub(crate) async fn increment(&mut self, port: &Port, namespace: &str, count: u64) -> Result<u64, Fault> {
-        let no_answer = |error: RedisError| Fault::new(Kind::NoAnswer, one_line(&error));
+        let failure = |error: RedisError| {
+            // An answer that breaks the protocol is wrong, so `--max-failed` must not excuse it as missing.
+            let kind = if error.kind() == redis::ErrorKind::Parse { Kind::Malformed } else { Kind::NoAnswer };
+            Fault::new(kind, one_line(&error))
+        };
         let mut connection = match self.0.take() {
             Some(connection) => connection,
-            None => port.connect().await.map_err(no_answer)?,
+            None => port.connect().await.map_err(failure)?,
         };
-        let answer = connection.send_packed_command(&increment(namespace, count)).await.map_err(no_answer)?;
+        let answer = connection.send_packed_command(&increment(namespace, count)).await.map_err(failure)?;
         self.0 = Some(connection);
         last_id(&answer)
     }

@@ -29,6 +29,7 @@ pub(crate) use self::tally::{Endings, Tally};
 pub(crate) use self::times::Times;
 use self::unfollowed::Unfollowed;
 use crate::cli::{Options, ScenarioName};
+use crate::connections::{Clients, UserConnections};
 use crate::interruption::Interruption;
 use crate::pace::{Pace, Pacer};
 use crate::targets::Target;
@@ -39,7 +40,7 @@ use crate::verify::counts::{Count, Counts};
 use crate::verify::fault::{Fault, Kind};
 use crate::verify::ids::IdRun;
 use crate::verify::ledger::{LinkKind, Outcome};
-use crate::wire::{Api, BulkForm, Reply};
+use crate::wire::{Api, BulkForm, Operation, Reply};
 
 /// The most concurrent bulk requests to one target. A node handles no more than this, and refuses others as
 /// `overloaded`.
@@ -56,7 +57,8 @@ const LATE: Duration = Duration::from_millis(100);
 pub(crate) struct Plan {
     pub(crate) scenario: ScenarioName,
     pub(crate) options: Options,
-    /// Creates the requests.
+    pub(crate) clients: Clients,
+    /// Creates the requests. Its own client sends only those before and after the load.
     pub(crate) api: Api,
     pub(crate) targets: Vec<Target>,
     /// The URLs of the scenario `urls`.
@@ -76,6 +78,8 @@ pub(crate) struct Run {
     pub(crate) next_line: AtomicUsize,
     /// The requests for each alias.
     pub(crate) aliases: Mutex<AliasRequests>,
+    /// The connections that no user has taken yet.
+    pub(crate) connections: Mutex<Vec<UserConnections>>,
     /// Lets all users begin at the same time.
     pub(crate) start: Barrier,
     /// Limits the concurrent bulk requests to each target.
@@ -103,6 +107,7 @@ impl Run {
             in_flight: InFlight::new(options.users),
             next_line: AtomicUsize::new(0),
             aliases: Mutex::new(AliasRequests::new(options.users.min(MAX_REQUESTS_PER_ALIAS).into())),
+            connections: Mutex::default(),
             start: Barrier::new(usize::try_from(options.users).unwrap_or(usize::MAX)),
             bulk_slots: targets.iter().map(|_| Semaphore::new(BULK_AT_A_TIME)).collect(),
             times: Mutex::new(Times::new(options.duration, targets.len(), late)),
@@ -217,6 +222,9 @@ impl Run {
             let mut counts = self.counts.lock();
             for &(count, n) in possible_counts {
                 counts.add_unknown(count, n);
+                if count == Count::Created {
+                    self.records.unconfirmed_links.fetch_add(n, Ordering::Relaxed);
+                }
             }
         }
         if self.failures.lock().note(what, fault) {
@@ -237,7 +245,12 @@ impl Run {
         let fault = Fault::new(Kind::NoAnswer, "the run was interrupted before the server answered");
         for sending in self.in_flight.take_all() {
             let what = format!("{} {}", sending.operation.name().0, self.plan.targets[sending.target].name);
-            self.note_failure(&what, &fault, &[]);
+            let links = match sending.operation {
+                Operation::Create | Operation::Alias => 1,
+                Operation::Bulk => self.plan.options.bulk_rows.into(),
+                Operation::Follow | Operation::Ids | Operation::Increment => 0,
+            };
+            self.note_failure(&what, &fault, &[(Count::Created, links)]);
             self.times.lock().record(&sending.sample(self.pacer.began(), sending.sent.elapsed(), false));
         }
         let mut times = self.times.lock();

@@ -11,6 +11,7 @@ use anyhow::{Context, ensure};
 use reqwest::Url;
 
 use crate::cli::{NEEDS_URLS, Options, ScenarioName};
+use crate::connections::{self, Clients};
 use crate::interruption::Interruption;
 use crate::report::{INTERRUPTED, Reports, Summary, console};
 use crate::run::{Plan, Records, Run};
@@ -31,6 +32,7 @@ struct Session<'a> {
     interruption: &'a Interruption,
     reports: &'a Reports,
     scenarios: Vec<ScenarioName>,
+    clients: Clients,
     api: Api,
     targets: Vec<Target>,
     pages: Vec<Url>,
@@ -71,13 +73,15 @@ impl<'a> Session<'a> {
         interruption: &'a Interruption,
         reports: &'a Reports,
     ) -> anyhow::Result<Self> {
-        let (client, key) = (targets::client(options)?, targets::key(options)?);
+        let clients = Clients::new(options.ca_file.as_deref())?;
+        let key = targets::key(options)?;
         ensure!(
             key.is_some() || !options.clean_up,
             "--clean-up needs an API key, because anonymous links can't be deleted: set --key-file or STINT_KEY"
         );
         let mut targets = targets::all(options, key.as_deref())?;
-        let api = Api::new(client, key);
+        connections::allow_connections(options.users, targets.len())?;
+        let api = Api::new(clients.create()?, key);
         let pages = targets::metrics_pages(options).await?;
         let lines = lines(options)?;
         let scenarios = targets::check(&api, &mut targets, options).await?;
@@ -87,7 +91,7 @@ impl<'a> Session<'a> {
         if scenarios.contains(&ScenarioName::Ids) {
             rules = namespace::prepare(&api, &targets, options).await?;
         }
-        Ok(Self { options, interruption, reports, scenarios, api, targets, pages, lines, rules })
+        Ok(Self { options, interruption, reports, scenarios, clients, api, targets, pages, lines, rules })
     }
 
     async fn run(&self) -> anyhow::Result<Summary> {
@@ -117,7 +121,8 @@ impl<'a> Session<'a> {
         let mut steps: Vec<Summary> = Vec::new();
         for &pace in &paces {
             let run = Arc::new(Run::new(plan.clone(), pace, Arc::clone(&records)));
-            let step = Box::pin(load::run(&run, &self.pages)).await?;
+            let baseline = steps.iter().map(Summary::mean_service).min();
+            let step = Box::pin(load::run(&run, &self.pages, baseline)).await?;
             self.reports.write(&step)?;
             if paces.len() > 1 {
                 console::verdict(&step);
@@ -148,6 +153,7 @@ impl<'a> Session<'a> {
         Plan {
             scenario,
             options,
+            clients: self.clients.clone(),
             api: self.api.clone(),
             targets: self.targets.iter().filter(is_used).cloned().collect(),
             lines: if scenario == ScenarioName::Urls { self.lines.clone() } else { Vec::new() },

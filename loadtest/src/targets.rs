@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use futures_util::future::join_all;
-use reqwest::{Certificate, Client, Url};
+use reqwest::{Client, Url};
 
 use crate::cli::{Options, ScenarioName};
 use crate::resp::Port;
 use crate::verify::metrics::Snapshot;
-use crate::wire::{Api, Reply, TIMEOUT, chain, client_builder};
+use crate::wire::{Api, Reply, chain};
 
 /// After the load, a target that takes longer to report its health gets no more requests.
 const ALIVE_WITHIN: Duration = Duration::from_secs(2);
@@ -34,30 +34,17 @@ pub(crate) struct Target {
 
 impl Target {
     fn new(url: &Url, port: Option<Port>) -> Self {
-        let mut shown = url.clone();
-        // These fail only for URLs without a host.
-        let _ = (shown.set_username(""), shown.set_password(None));
-        let [base, name] = [url, &shown].map(|url| url.as_str().trim_end_matches('/').to_owned());
+        let [base, name] = [url, &without_credentials(url)].map(|url| url.as_str().trim_end_matches('/').to_owned());
         Self { base, name, port, version: None }
     }
 }
 
-/// The HTTP client of all users. It follows no redirects, and also trusts `--ca-file`.
-pub(crate) fn client(options: &Options) -> anyhow::Result<Client> {
-    let builder = || client_builder().timeout(TIMEOUT);
-    let Some(path) = &options.ca_file else {
-        // If the system has no certificates, only `http` URLs work.
-        return builder()
-            .build()
-            .or_else(|_| builder().tls_certs_only([]).build())
-            .context("the HTTP client can't be created");
-    };
-    let pem = std::fs::read(path).with_context(|| format!("--ca-file {} can't be read", path.display()))?;
-    let certificates = Certificate::from_pem_bundle(&pem).unwrap_or_default();
-    ensure!(!certificates.is_empty(), "--ca-file {} contains no PEM certificate", path.display());
-    let merged = builder().tls_certs_merge(certificates.clone()).build();
-    let built = merged.or_else(|_| builder().tls_certs_only(certificates).build());
-    built.with_context(|| format!("--ca-file {} can't be used", path.display()))
+/// The URL as errors and reports show it.
+fn without_credentials(url: &Url) -> Url {
+    let mut shown = url.clone();
+    // These fail only for URLs without a host.
+    let _ = (shown.set_username(""), shown.set_password(None));
+    shown
 }
 
 /// The API key, if there is one.
@@ -85,8 +72,10 @@ pub(crate) fn all(options: &Options, key: Option<&str>) -> anyhow::Result<Vec<Ta
 
 fn http_target(text: &str) -> anyhow::Result<Target> {
     let url = http_url(text, "--target")?;
-    ensure!(url.query().is_none() && url.fragment().is_none(), "--target {text} must not have a query or fragment");
-    Ok(Target::new(&url, None))
+    let target = Target::new(&url, None);
+    let has_only_path = url.query().is_none() && url.fragment().is_none();
+    ensure!(has_only_path, "--target {} must not have a query or fragment", target.name);
+    Ok(target)
 }
 
 fn resp_target(text: &str, key: Option<&str>, options: &Options) -> anyhow::Result<Target> {
@@ -132,7 +121,10 @@ async fn at_all_addresses(url: Url) -> Vec<Url> {
 }
 
 fn http_url(text: &str, option: &str) -> anyhow::Result<Url> {
-    let url: Url = text.parse().with_context(|| format!("{option} {text} is not a URL"))?;
+    let parsed = text.parse();
+    // Whatever precedes an `@` may be a password, also in a text that is no valid URL.
+    let text = text.rsplit_once('@').map_or_else(|| text.to_owned(), |(_, rest)| format!("…@{rest}"));
+    let url: Url = parsed.with_context(|| format!("{option} {text} is not a URL"))?;
     ensure!(
         matches!(url.scheme(), "http" | "https") && url.has_host(),
         "{option} {text} must begin with http:// or https://"
@@ -212,6 +204,7 @@ pub(crate) async fn scrape(client: &Client, pages: &[Url]) -> anyhow::Result<Sna
     let mut snapshot = Snapshot::default();
     for page in pages {
         let reply = Reply::to(client.get(page.clone())).await;
+        let page = without_credentials(page);
         let reply = reply.map_err(|fault| anyhow::anyhow!("--metrics-url {page}: {fault}"))?;
         ensure!(reply.status == 200, "--metrics-url {page} returned {}", reply.status);
         let text = String::from_utf8_lossy(&reply.body);
@@ -226,6 +219,13 @@ pub(crate) async fn scrape(client: &Client, pages: &[Url]) -> anyhow::Result<Sna
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_error_about_a_url_has_no_password() {
+        for wrong in ["me:secret@a", "http://me:secret@a:port", "http://me:secret@a/?b"] {
+            assert!(!format!("{:#}", http_target(wrong).unwrap_err()).contains("secret"), "{wrong}");
+        }
+    }
 
     #[test]
     fn bases_have_no_slash_at_the_end_and_names_no_password() {

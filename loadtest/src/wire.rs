@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use reqwest::header::{CONTENT_TYPE, LOCATION};
-use reqwest::{Client, RequestBuilder, Response, redirect};
+use reqwest::{Client, RequestBuilder, Response};
 use serde::Serialize;
 
 use crate::verify::fault::{Fault, Kind};
@@ -170,14 +170,6 @@ impl Api {
             None => request,
         }
     }
-}
-
-/// A builder for clients that don't follow redirects and don't use a proxy.
-pub(crate) fn client_builder() -> reqwest::ClientBuilder {
-    Client::builder()
-        .redirect(redirect::Policy::none())
-        .no_proxy()
-        .user_agent(concat!("stint-loadtest/", env!("CARGO_PKG_VERSION")))
 }
 
 /// An answer, read completely.

@@ -1,5 +1,6 @@
 //! The progress of a run, and its verdict, as lines for stderr.
 
+use std::cmp::Reverse;
 use std::io::{IsTerminal, stderr};
 
 use tokio::time::Instant;
@@ -9,7 +10,7 @@ use crate::numbers::{number, per_second, whole};
 use crate::run::Run;
 use crate::terminal::warn;
 
-/// A terminal shows this many disturbances. The report has more.
+/// A terminal shows this many disturbances, the largest. The report has more.
 const DISTURBANCES_SHOWN: usize = 5;
 
 /// Returns a function for the progress line: elapsed time, requests, the rate since the previous line, and failures.
@@ -44,9 +45,29 @@ pub(crate) fn verdict(summary: &Summary) {
         warn(&format!("  {name:<15} {value}"));
     }
     problems.for_each(|problem| warn(&format!("  ! {problem}")));
-    let disturbances = summary.disturbances.iter().take(DISTURBANCES_SHOWN);
-    disturbances.chain(&summary.notes).chain(&summary.capacity).for_each(|line| warn(&format!("  {line}")));
-    if let Some(more @ 1..) = summary.disturbances.len().checked_sub(DISTURBANCES_SHOWN) {
-        warn(&format!("  The JSON and the report name {more} more disturbances."));
+    let incidents = &summary.details.incidents;
+    largest(incidents).chain(&summary.notes).chain(&summary.capacity).for_each(|line| warn(&format!("  {line}")));
+    if let Some(more @ 1..) = incidents.len().checked_sub(DISTURBANCES_SHOWN) {
+        warn(&format!("  The JSON and the report name {more} smaller disturbances."));
+    }
+}
+
+/// The sentences about the disturbances with the most requests, in their order in time.
+fn largest(incidents: &[(String, u64)]) -> impl Iterator<Item = &String> {
+    let mut indexes: Vec<_> = (0..incidents.len()).collect();
+    indexes.sort_by_key(|&index| Reverse(incidents[index].1));
+    indexes.truncate(DISTURBANCES_SHOWN);
+    indexes.sort_unstable();
+    indexes.into_iter().map(|index| &incidents[index].0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_outage_is_shown_instead_of_an_early_hiccup() {
+        let incidents = [2, 1, 3, 4, 5, 900].map(|requests| (requests.to_string(), requests));
+        assert_eq!(largest(&incidents).collect::<Vec<_>>(), ["2", "3", "4", "5", "900"]);
     }
 }

@@ -7,13 +7,16 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::verdict::SHARES;
+use super::words;
 use crate::cli::ScenarioName;
 use crate::numbers::milliseconds;
 use crate::pace::Pace;
 use crate::run::{Disturbance, Endings, Run, Tally, Times};
 use crate::targets::Target;
 use crate::verify::thresholds::Threshold;
+
+/// The median, p95, p99 and the maximum.
+pub(super) const SHARES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
 
 /// The details of one run. A report on several runs has only their versions.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -43,6 +46,11 @@ pub(super) struct Details {
     pub(super) correct: u64,
     #[serde(skip)]
     pub(super) rate_seconds: f64,
+    #[serde(skip)]
+    pub(super) mean_service: Duration,
+    /// The disturbances in words, with simultaneous ones merged, and the number of requests in each.
+    #[serde(skip)]
+    pub(super) incidents: Vec<(String, u64)>,
 }
 
 /// The figures of a group of requests.
@@ -73,6 +81,11 @@ impl Details {
         let version = |target: &Target| Some((target.name.clone(), target.version.clone()?));
         let own_version = ("stint-loadtest".to_owned(), env!("CARGO_PKG_VERSION").to_owned());
         let requests = times.by_operation.iter().map(|(operation, tally)| (operation.name(), tally));
+        let disturbances = times.disturbances();
+        let describe = |(merged, indexes): &(Disturbance, Vec<usize>)| {
+            let names: Vec<_> = indexes.iter().map(|&index| targets[index].name.as_str()).collect();
+            (words::disturbance(merged, &names, run.begin(), times.late), merged.endings.disturbed())
+        };
         Self {
             versions: targets.iter().filter_map(version).chain([own_version]).collect(),
             settings: settings(run),
@@ -90,10 +103,12 @@ impl Details {
             row_seconds: times.row_seconds,
             late_ms: milliseconds(times.late),
             began: run.begin(),
-            disturbances: times.disturbances(),
             p99_limit: run.plan.options.p99,
             correct: times.all.endings.correct,
             rate_seconds,
+            mean_service: times.mean_service(),
+            incidents: Disturbance::merge_simultaneous(&disturbances).iter().map(describe).collect(),
+            disturbances,
         }
     }
 

@@ -34,8 +34,9 @@ pub(super) fn page(summary: &Summary, has_goose_report: bool) -> String {
         list("notes", summary.runs.iter().chain([summary]).flat_map(|run| run.notes.clone()).collect()),
         facts(summary.facts()),
     ];
-    if !summary.disturbances.is_empty() {
-        parts.push(format!("<h2>Disturbances</h2>\n{}", list("disturbances", summary.disturbances.clone())));
+    if !details.incidents.is_empty() {
+        let sentences = details.incidents.iter().map(|(sentence, _)| sentence.clone()).collect();
+        parts.push(format!("<h2>Disturbances</h2>\n{}", list("disturbances", sentences)));
     }
     if summary.capacity.is_some() {
         parts.push(graphs::by_rate(summary));

@@ -2,14 +2,18 @@
 
 use std::time::Duration;
 
-use super::details::Details;
+use super::details::{Details, SHARES};
 use super::{Drift, Schedule, Summary, timestamp, words};
+use crate::cli::ScenarioName;
 use crate::numbers::{as_f64, milliseconds, per_second, rounded};
 use crate::pace::Pace;
-use crate::run::{Failures, Run, Times};
+use crate::run::{Disturbance, Failures, Run, Times};
 use crate::verify::counts::Count;
 use crate::verify::limits::{Evidence, Limit};
-use crate::verify::thresholds::{Measured, Threshold, Thresholds};
+use crate::verify::thresholds::{Measured, SecondHalf, Threshold, Thresholds};
+
+/// Some target must have answered correctly within this time before the end of the run.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(2);
 
 /// What was found out about a run, besides the results of its requests.
 #[derive(Debug, Default)]
@@ -24,6 +28,8 @@ pub(crate) struct Findings {
     /// How late the load test's timers rang, and its share of the machine's CPU time.
     pub(crate) timers_late: Duration,
     pub(crate) cpu: f64,
+    /// For a step of several rates: the servers' lowest mean response time in the earlier steps.
+    pub(crate) baseline: Option<Duration>,
 }
 
 impl Summary {
@@ -38,10 +44,11 @@ impl Summary {
         let mut broken = findings.broken;
         broken.extend(thresholds.iter().filter(|it| !it.met).map(|it| it.broken.clone()));
         broken.extend(wrong_answers(&failures, run.plan.options.max_failed));
-        broken.extend((endings.sent() == 0).then(|| "no request was sent".to_owned()));
+        broken.extend(final_outage(run, &times));
         let [p50_ms, p95_ms, p99_ms, max_ms] = SHARES.map(|share| milliseconds(times.all.latencies.percentile(share)));
         let details = Details::new(run, &times, thresholds, rate_seconds);
-        let sentence = |it| words::disturbance(it, &run.plan.targets, began, times.late);
+        let sentence =
+            |it: &Disturbance| words::disturbance(it, &[&run.plan.targets[it.target].name], began, times.late);
         Self {
             scenario: run.plan.scenario.as_str(),
             requests: endings.sent(),
@@ -79,8 +86,25 @@ impl Summary {
     }
 }
 
-/// The median, p95, p99 and the maximum.
-pub(super) const SHARES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
+/// The failed check of a run that ended while all targets were down. `--max-failed` is meant for an outage that passes,
+/// and must not let a drill succeed from which the servers never recovered.
+fn final_outage(run: &Run, times: &Times) -> Option<String> {
+    // Without a schedule, servers that hang get no further requests, so the last one can be long before the end.
+    let end = if run.plan.scenario == ScenarioName::Urls {
+        times.last_due
+    } else {
+        times.last_due.max(times.elapsed.min(run.plan.options.duration))
+    };
+    match times.last_correct {
+        _ if times.all.endings.sent() == 0 => Some("no request was sent".to_owned()),
+        None => Some("no target answered any request correctly".to_owned()),
+        Some(last) if last + RECOVERED_WITHIN < end => Some(format!(
+            "no target answered correctly in the last {:.1} s of the run",
+            end.abs_diff(last).as_secs_f64()
+        )),
+        Some(_) => None,
+    }
+}
 
 fn thresholds(run: &Run, times: &Times, failed: u64, rate: f64) -> Vec<Threshold> {
     let options = &run.plan.options;
@@ -91,7 +115,16 @@ fn thresholds(run: &Run, times: &Times, failed: u64, rate: f64) -> Vec<Threshold
         min_rate: options.min_rate,
         finds_capacity: options.steady.len() > 1,
     };
+    let second_half = match run.pacer.pace {
+        // The numbers of an interrupted step say nothing about the servers.
+        Pace::Steady(rate) if limits.finds_capacity && !run.plan.interruption.has_happened() => Some(SecondHalf {
+            due: u64::from(rate) * options.duration.as_secs() / 2,
+            correct: times.correct_in_second_half,
+        }),
+        _ => None,
+    };
     limits.compare(&Measured {
+        second_half,
         requests: times.all.endings.sent(),
         failed,
         unsent: run.pacer.is_steady().then_some(times.all.endings.unsent),
@@ -136,6 +169,8 @@ fn advice(run: &Run, times: &Times, findings: &Findings, thresholds: &[Threshold
                 targets: u32::try_from(run.plan.targets.len()).unwrap_or(u32::MAX),
                 rate,
                 unloaded: times.unloaded(),
+                service: times.mean_service(),
+                baseline: findings.baseline,
                 p99: times.all.latencies.percentile(0.99),
                 overdue: as_f64(times.overdue) / as_f64(endings.sent() + endings.unsent),
                 timers_late: findings.timers_late,

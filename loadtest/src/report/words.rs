@@ -7,7 +7,6 @@ use jiff::Timestamp;
 use super::{Drift, Summary};
 use crate::numbers::{number, time, time_ms, whole};
 use crate::run::Disturbance;
-use crate::targets::Target;
 
 const MEBIBYTE: f64 = 1_048_576.0;
 
@@ -81,7 +80,7 @@ impl Drift {
 }
 
 /// A disturbance as a sentence. `late` is the time above which an answer is late.
-pub(super) fn disturbance(it: &Disturbance, targets: &[Target], began: Timestamp, late: Duration) -> String {
+pub(super) fn disturbance(it: &Disturbance, targets: &[&str], began: Timestamp, late: Duration) -> String {
     let endings = it.endings;
     let parts = [
         (endings.failed, "failed".to_owned()),
@@ -99,7 +98,7 @@ pub(super) fn disturbance(it: &Disturbance, targets: &[Target], began: Timestamp
         clock(began, it.from),
         number(endings.disturbed()),
         if endings.disturbed() == 1 { "" } else { "s" },
-        targets[it.target].name,
+        targets.join(" and "),
         time(it.longest)
     )
 }

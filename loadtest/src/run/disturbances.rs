@@ -25,6 +25,25 @@ pub(crate) struct Disturbance {
 }
 
 impl Disturbance {
+    /// Merges the disturbances that begin and end at about the same time, and returns each with its targets. One
+    /// election hits all ports of all members. But the port of a dead member fails for longer, and so stays apart.
+    pub(crate) fn merge_simultaneous(all: &[Self]) -> Vec<(Self, Vec<usize>)> {
+        let mut merged: Vec<(Self, Vec<usize>)> = Vec::new();
+        for next in all {
+            let is_simultaneous =
+                |known: &Self| known.from.abs_diff(next.from) < CALM && known.to.abs_diff(next.to) < CALM;
+            match merged.iter_mut().find(|(known, _)| is_simultaneous(known)) {
+                Some((known, targets)) => {
+                    known.add(next);
+                    targets.push(next.target);
+                    targets.sort_unstable();
+                }
+                None => merged.push((*next, vec![next.target])),
+            }
+        }
+        merged
+    }
+
     fn add(&mut self, other: &Self) {
         self.from = self.from.min(other.from);
         self.to = self.to.max(other.to);
@@ -63,6 +82,18 @@ impl Disturbances {
 mod tests {
     use super::*;
     use crate::run::tally::Ending;
+
+    #[test]
+    fn only_disturbances_that_begin_and_end_together_are_merged() {
+        let ms = Duration::from_millis;
+        let mut disturbances = Disturbances::default();
+        for (target, due, latency) in [(0, 4_000, 6_000), (2, 4_010, 500), (1, 4_020, 400)] {
+            disturbances.record(target, ms(due), ms(latency), Endings::of(Ending::Failed, false, 1));
+        }
+        let merged = Disturbance::merge_simultaneous(&disturbances.largest());
+        let found: Vec<_> = merged.into_iter().map(|(it, targets)| (targets, it.to, it.endings.failed)).collect();
+        assert_eq!(found, [(vec![0], ms(10_000), 1), (vec![1, 2], ms(4_510), 2)]);
+    }
 
     #[test]
     fn requests_to_one_target_without_a_calm_second_between_them_are_one_disturbance() {

@@ -24,6 +24,8 @@ pub(crate) struct Records {
     pub(crate) clicks: Mutex<BTreeMap<String, LinkClicks>>,
     /// The clicks that the statistics had after the previous step.
     pub(crate) clicks_counted: AtomicU64,
+    /// The links that failed requests may have created. Their codes are unknown.
+    pub(crate) unconfirmed_links: AtomicU64,
     /// Links to follow, the most popular first.
     links: OnceLock<(Vec<Link>, Zipf)>,
     /// A part of every URL, so that different runs don't conflict.
@@ -38,6 +40,7 @@ impl Records {
             ids: IssuedIds::new(rules),
             clicks: Mutex::default(),
             clicks_counted: AtomicU64::new(0),
+            unconfirmed_links: AtomicU64::new(0),
             links: OnceLock::new(),
             token: token(),
             next_url: AtomicU64::new(0),

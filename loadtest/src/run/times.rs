@@ -22,7 +22,7 @@ pub(crate) struct Sample {
     pub(crate) due: Duration,
     /// How long the request waited to be sent.
     pub(crate) waited: Duration,
-    /// The time from sending until the response headers arrived, or until the request failed without them.
+    /// The time from sending until the whole response had arrived, or until the request failed.
     pub(crate) service: Duration,
     /// Whether no user was free when the request was due.
     pub(crate) was_overdue: bool,
@@ -48,6 +48,14 @@ pub(crate) struct Times {
     pub(crate) overdue: u64,
     /// The time from the start of the load to the end of the last request.
     pub(crate) elapsed: Duration,
+    /// The correct answers that arrived in the second half of the planned time.
+    pub(crate) correct_in_second_half: u64,
+    /// When the last correct answer arrived, since the start of the load.
+    pub(crate) last_correct: Option<Duration>,
+    /// When the last request was due.
+    pub(crate) last_due: Duration,
+    /// For each target: the sum of the times from sending of its correct answers.
+    service_sums: Vec<Duration>,
     /// For each target and kind of request: the number of correct answers, and the fastest of them.
     fastest: BTreeMap<(usize, Operation), (u64, Duration)>,
     disturbances: Disturbances,
@@ -68,6 +76,10 @@ impl Times {
             late,
             overdue: 0,
             elapsed: Duration::ZERO,
+            correct_in_second_half: 0,
+            last_correct: None,
+            last_due: Duration::ZERO,
+            service_sums: vec![Duration::ZERO; targets],
             fastest: BTreeMap::new(),
             disturbances: Disturbances::default(),
             planned,
@@ -85,6 +97,10 @@ impl Times {
         self.overdue += u64::from(sample.was_overdue);
         self.elapsed = self.elapsed.max(sample.due + latency);
         if sample.is_correct {
+            let answered = sample.due + latency;
+            self.correct_in_second_half += u64::from((self.planned / 2..=self.planned).contains(&answered));
+            self.last_correct = self.last_correct.max(Some(answered));
+            self.service_sums[sample.target] += sample.service;
             let (count, fastest) = self.fastest.entry((sample.target, sample.operation)).or_insert((0, Duration::MAX));
             *count += 1;
             *fastest = sample.service.min(*fastest);
@@ -98,6 +114,7 @@ impl Times {
     }
 
     fn record_endings(&mut self, target: usize, due: Duration, latency: Duration, endings: Endings) {
+        self.last_due = self.last_due.max(due);
         let row = usize::try_from(due.as_secs() / self.row_seconds).unwrap_or_default();
         if self.timeline.len() <= row {
             self.timeline.resize_with(row + 1, || Tally::new(Latencies::coarse()));
@@ -118,6 +135,13 @@ impl Times {
 
     pub(crate) fn disturbances(&self) -> Vec<Disturbance> {
         self.disturbances.largest()
+    }
+
+    /// The mean time from sending to a correct answer, for the slowest target. It leaves out waiting for a user, so it
+    /// is the servers' own response time.
+    pub(crate) fn mean_service(&self) -> Duration {
+        let mean = |(sum, tally): (&Duration, &Tally)| sum.div_f64(as_f64(tally.endings.correct.max(1)));
+        self.service_sums.iter().zip(&self.by_target).map(mean).max().unwrap_or_default()
     }
 
     /// The mean response time if each request were as fast as the fastest of its kind, for the slowest target.

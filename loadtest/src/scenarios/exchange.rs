@@ -61,7 +61,8 @@ pub(super) async fn exchange<T>(
     let goose = user.request(builder.build()).await?;
     let mut metric = goose.request;
     let reply = Reply::read(goose.response).await;
-    let service = if reply.is_ok() { Duration::from_micros(metric.response_time_micros()) } else { sent.elapsed() };
+    // goose's own time ends with the headers, but a caller also waits for the body.
+    let service = sent.elapsed();
     let checked = reply.and_then(|reply| check(&reply));
     run.note_end(session(user).number, service, checked.is_ok());
     let fault = match checked {

@@ -8,6 +8,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
 use super::exchange::{Halt, Step};
+use crate::connections::UserConnections;
 use crate::pace::Slot;
 use crate::resp::Connection;
 use crate::run::Run;
@@ -52,19 +53,20 @@ impl Session {
     }
 }
 
-/// Starts a user: chooses its server, and waits until all users can begin.
+/// Starts a user: gives it its connections, and waits until all users can begin.
 pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
-    user.client = run.plan.api.client.clone();
+    let UserConnections { target, http, redis } = run.connections.lock().pop().expect("each user has connections");
+    user.client = http;
     let number = run.next_user();
     user.set_session_data(Session {
         number,
-        target: number % run.plan.targets.len(),
+        target,
         iteration: number as u64 * STAGGER,
         rng: SmallRng::from_os_rng(),
         slot: None,
         last_url: None,
         finished: false,
-        connection: Connection::default(),
+        connection: redis,
     });
     run.plan.interruption.cancels(tokio::time::timeout(LATEST_START, run.start.wait())).await;
     tokio::time::sleep(SETTLE).await;

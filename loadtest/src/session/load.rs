@@ -18,8 +18,8 @@ use crate::verify::counts::Count;
 use crate::verify::metrics::Snapshot;
 use crate::{attack, targets, terminal};
 
-/// Does the run. `pages` are the servers' metrics.
-pub(super) async fn run(run: &Arc<Run>, pages: &[Url]) -> anyhow::Result<Summary> {
+/// Does the run. `pages` are the servers' metrics. See [`Findings::baseline`] for `baseline`.
+pub(super) async fn run(run: &Arc<Run>, pages: &[Url], baseline: Option<Duration>) -> anyhow::Result<Summary> {
     let plan = &run.plan;
     let counters = async || targets::scrape(&plan.api.client, pages).await;
     let mut before = None;
@@ -51,11 +51,15 @@ pub(super) async fn run(run: &Arc<Run>, pages: &[Url]) -> anyhow::Result<Summary
     if terminal::showing(|| "checking the results".to_owned(), plan.interruption.cancels(checks)).await.is_none() {
         findings.broken.push(INTERRUPTED.to_owned());
     }
-    Ok(Summary::new(run, findings))
+    Ok(Summary::new(run, Findings { baseline, ..findings }))
 }
 
 /// Runs the load, and meanwhile watches this machine and the servers.
 async fn load(run: &Arc<Run>, pages: &[Url]) -> anyhow::Result<Findings> {
+    let plan = &run.plan;
+    let connecting = plan.clients.connect_users(&plan.targets, plan.options.users);
+    let Some(connections) = plan.interruption.cancels(connecting).await else { return Ok(Findings::default()) };
+    *run.connections.lock() = connections?;
     let mut machine = LoadMachine::new();
     let mut measurements = None;
     let mut interrupted = None;

@@ -136,7 +136,7 @@ async fn many_failures_of_one_cause_take_a_few_lines_and_the_report_needs_no_net
     let (server, dir) = (FakeServer::start(Defect::KnowsOnlyOthers).await, tempfile::tempdir().unwrap());
     let load = ["--scenario", "follow", "--duration", "4s", "--links", "5", "--target", &server.url];
     let output = loadtest(&[&load[..], &["--report-dir", dir.path().to_str().unwrap()]].concat()).await;
-    assert!(output.number("failed") > 10 && output.stderr.lines().count() == 5, "{output:?}");
+    assert!(output.number("failed") > 10 && output.stderr.lines().count() == 6, "{output:?}");
     assert_eq!(output.summary()["failures"][0]["count"], output.number("failed"));
     let page = std::fs::read_to_string(dir.path().join("follow.html")).unwrap();
     assert!(page.contains("follow: FAILED") && page.contains("× GET: status 404"), "{page}");

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::{delete, get, post};
@@ -51,6 +51,12 @@ pub(crate) enum Defect {
     BulkRefusalAndDuplicate,
     /// Following a link takes 200 ms, however many requests there are.
     SlowRedirects,
+    /// Following a link takes 200 ms, but one request in ten is answered at once.
+    MostlySlowRedirects,
+    /// The headers of an answer with IDs arrive at once, and its body half a second later.
+    SlowBody,
+    /// The Redis port answers an increment with bytes that break the protocol.
+    GarbledIncrement,
     /// The server follows one link at a time, and takes 10 ms for each.
     HoldsAHundred,
     /// All competing requests for an alias succeed.
@@ -94,6 +100,8 @@ pub(crate) struct Memory {
     pub(crate) reused: u64,
     pub(crate) followed: u64,
     pub(crate) ids: u64,
+    /// The numbers of the servers that refuse to follow any link.
+    pub(crate) down: Vec<usize>,
     /// The requests that follow a link or draw IDs.
     pub(crate) requests: u64,
     /// The settings of each namespace.
@@ -102,6 +110,8 @@ pub(crate) struct Memory {
     pub(crate) patterns: HashMap<String, Value>,
     /// The clicks that deleted links have left in the totals.
     pub(crate) clicks_left: i64,
+    /// The number of requests for IDs on each connection, by its client's address. Only plain HTTP is counted.
+    pub(crate) draws_by_connection: HashMap<SocketAddr, u64>,
 }
 
 /// What the request handlers need.
@@ -154,9 +164,10 @@ impl FakeServer {
 
     async fn with(state: HandlerState) -> Self {
         let (listener, address) = listen().await;
-        let router = router(state.clone());
+        let router = router(state.clone()).layer(from_fn_with_state(state.clone(), count_draws));
+        let service = router.into_make_service_with_connect_info::<SocketAddr>();
         let mut tasks = JoinSet::new();
-        tasks.spawn(async move { axum::serve(listener, router).await.unwrap() });
+        tasks.spawn(async move { axum::serve(listener, service).await.unwrap() });
         Self { url: format!("http://{address}"), state, _tasks: tasks }
     }
 
@@ -198,6 +209,18 @@ pub(crate) async fn take(time: Duration) {
 
 async fn unless_frozen(State(state): State<HandlerState>, request: Request, next: Next) -> Response {
     drop(state.running.read().await);
+    next.run(request).await
+}
+
+async fn count_draws(
+    State(state): State<HandlerState>,
+    ConnectInfo(client): ConnectInfo<SocketAddr>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.uri().path() == "/api/v1/ids" {
+        *state.memory().draws_by_connection.entry(client).or_default() += 1;
+    }
     next.run(request).await
 }
 

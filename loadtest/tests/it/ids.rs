@@ -96,3 +96,35 @@ async fn a_pattern_gives_its_settings_to_a_namespace_for_tests() {
     assert_eq!((output.code, &output.summary()["order_checked"]), (0, &true.into()), "{output:?}");
     assert_eq!(draw(&server, "--namespace plain").await.code, 0, "any name may have the default settings");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snowflake_ids_are_tested_without_creating_a_namespace() {
+    let server = FakeServer::start(Defect::Nothing).await;
+    let both_ports = format!("--namespace snowflake --resp-target {}", server.redis_port().await.url);
+    let output = draw(&server, "--namespace snowflake").await;
+    assert!(output.code == 0 && output.number("ids") > 0, "{output:?}");
+    assert!(server.memory().namespaces.is_empty());
+    assert!(draw(&server, &format!("{both_ports} --count 2")).await.mistake().contains("aren't consecutive"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_user_has_its_own_connection_so_that_a_load_balancer_can_spread_them() {
+    let server = FakeServer::start(Defect::Nothing).await;
+    server.memory().namespaces.insert("loadtest".to_owned(), json!({}));
+    let output = command(&format!("--scenario ids --target {} --users 10 --steady 20 --duration 1s", server.url)).await;
+    assert_eq!((output.code, server.memory().draws_by_connection.len()), (0, 10), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_of_an_answer_includes_its_body() {
+    let output = draw(&FakeServer::start(Defect::SlowBody).await, "--p99 400ms").await;
+    assert!(output.code == 1 && output.broken().contains("(--p99)"), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_garbled_answer_of_the_redis_port_is_wrong_and_not_missing() {
+    let server = FakeServer::start(Defect::GarbledIncrement).await;
+    let port = server.redis_port().await;
+    let output = draw(&server, &format!("--resp-target {} --max-failed 1000", port.url)).await;
+    assert!(output.code == 1 && output.stderr.contains("malformed answer"), "{output:?}");
+}

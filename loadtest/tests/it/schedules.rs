@@ -123,3 +123,38 @@ async fn a_server_that_refuses_many_requests_holds_no_rate() {
     assert_eq!((output.code, output.number("holds_per_second")), (1, 0), "{output:?}");
     assert_eq!(output.summary()["capacity"], "Doesn't hold 10 a second: 5 of 10 requests failed.");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_few_fast_answers_do_not_turn_too_few_users_into_a_limit_of_the_servers() {
+    let server = FakeServer::start(Defect::MostlySlowRedirects).await;
+    let output =
+        command(&format!("--target {} --scenario follow --links 5 --duration 2s --steady 5,200", server.url)).await;
+    assert_eq!(output.summary()["capacity"], "Holds at least 5 a second; at 200, there were too few --users.");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_users_do_not_hide_that_answers_fall_behind() {
+    let server = FakeServer::start(Defect::HoldsAHundred).await;
+    let load = format!("--target {} --scenario follow --links 5 --duration 2s --users 300", server.url);
+    let output = command(&format!("{load} --steady 4,150")).await;
+    assert_eq!((output.code, output.number("holds_per_second")), (1, 4), "{output:?}");
+    assert!(output.broken().contains("was answered in the second half"), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_fails_if_all_targets_stay_down_but_not_if_one_does() {
+    let run = async |has_second_target: bool| {
+        let server = FakeServer::start(Defect::Nothing).await;
+        let load =
+            format!("--target {} --scenario follow --links 5 --steady 20 --duration 4s --max-failed 99", server.url);
+        let second = server.beside().await;
+        let second_target = if has_second_target { format!("--target {}", second.url) } else { String::new() };
+        let running = Running::start(&words(&format!("{load} {second_target}")));
+        server.until(|memory| memory.followed > 2).await;
+        server.memory().down.push(0);
+        running.output().await
+    };
+    let (all_down, one_down) = tokio::join!(run(false), run(true));
+    assert!(all_down.code == 1 && all_down.broken().contains("no target answered correctly in"), "{all_down:?}");
+    assert!(one_down.code == 0 && one_down.number("failed") > 0, "{one_down:?}");
+}

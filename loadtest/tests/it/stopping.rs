@@ -1,10 +1,11 @@
 //! A run can be stopped at any time, leaves no earlier "passed" behind, and can remove its links.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::fake_server::{Defect, FakeServer};
+use crate::fake_server::{Defect, FakeServer, take};
 use crate::program::{Running, command, words};
 
 fn page(dir: &Path) -> String {
@@ -71,7 +72,8 @@ async fn a_clean_up_removes_the_clicks_too_and_keeps_links_that_existed() {
     };
     assert_eq!(shorten("https://example.com/old", "").await.code, 0);
     let output = shorten("\u{feff}https://example.com/old \r\n\r\nhttps://example.com/new\r\n", "--clean-up").await;
-    assert_eq!((output.code, output.number("reused"), output.number("cleaned_up")), (0, 1, 1), "{output:?}");
+    assert_eq!((output.code, output.number("reused"), output.number("cleaned_up")), (0, 0, 2), "{output:?}");
+    assert!(!server.memory().codes.contains_key("https://example.com/new"), "a real user could have got that link");
     let output = command(&format!("{target} --scenario visitors --links 20 --duration 1s --clean-up")).await;
     assert_eq!((output.code, output.number("cleaned_up")), (0, 20), "{output:?}");
     assert!(command(&format!("--target {} --clean-up", server.url)).await.mistake().contains("needs an API key"));
@@ -80,6 +82,31 @@ async fn a_clean_up_removes_the_clicks_too_and_keeps_links_that_existed() {
         (memory.links.values().collect::<Vec<_>>(), memory.clicks_left),
         (vec![&"https://example.com/old".into()], 0)
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clean_up_says_how_many_links_may_be_left() {
+    let server = FakeServer::start(Defect::Nothing).await;
+    let load = format!("--target {} --scenario create --key key --users 3 --rate 50 --duration 1h", server.url);
+    let running = Running::start(&words(&format!("{load} --clean-up")));
+    server.until(|memory| memory.created > 0).await;
+    let frozen = server.freeze().await;
+    take(Duration::from_secs(1)).await;
+    running.signal(Signal::TERM);
+    // The run waits for 3 s, and then gives up its requests.
+    take(Duration::from_secs(5)).await;
+    drop(frozen);
+    let output = running.output().await;
+    assert!(output.stderr.contains("up to 3 links may be left"), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_in_the_address_of_the_metrics_reaches_no_report() {
+    let (server, dir) = (FakeServer::start(Defect::Nothing).await, tempfile::tempdir().unwrap());
+    let metrics = format!("--metrics-url {}/health", server.url.replace("://", "://me:secret@"));
+    let output = command(&format!("--target {} {metrics} --report-dir {}", server.url, dir.path().display())).await;
+    assert!(output.mistake().contains("--metrics-url") && !output.stderr.contains("secret"), "{output:?}");
+    assert!(!page(dir.path()).contains("secret"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -149,6 +149,7 @@ pub(super) async fn follow(
 ) -> Response {
     match state.defect {
         Defect::SlowRedirects => take(Duration::from_millis(200)).await,
+        Defect::MostlySlowRedirects if state.memory().requests % 10 != 9 => take(Duration::from_millis(200)).await,
         Defect::HoldsAHundred => {
             let _alone = state.running.write().await;
             take(Duration::from_millis(10)).await;
@@ -157,7 +158,8 @@ pub(super) async fn follow(
     }
     let mut memory = state.memory();
     memory.requests += 1;
-    if state.defect == Defect::RefusesHalf && memory.requests.is_multiple_of(2) {
+    if memory.down.contains(&state.number) || (state.defect == Defect::RefusesHalf && memory.requests.is_multiple_of(2))
+    {
         return problem(StatusCode::SERVICE_UNAVAILABLE, "overloaded");
     }
     let url = memory.links.get(&code).filter(|_| state.defect != Defect::LosesLinks);

@@ -1,16 +1,21 @@
 //! The fake server's namespaces, patterns and IDs, over HTTP and on the Redis port.
 
+use std::convert::Infallible;
+use std::time::Duration;
+
 use axum::Json;
+use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use futures_util::stream;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use super::answers::problem;
-use super::{Defect, HandlerState, Memory};
+use super::{Defect, HandlerState, Memory, take};
 
 pub(super) async fn namespace(State(state): State<HandlerState>, Path(name): Path<String>) -> Response {
     match state.memory().namespaces.get(&name) {
@@ -27,6 +32,9 @@ pub(super) async fn patterns(State(state): State<HandlerState>) -> Json<Value> {
 
 /// Like Stint, this ignores patterns, and refuses a namespace that exists with other settings.
 pub(super) async fn create_namespace(State(state): State<HandlerState>, Json(request): Json<Value>) -> Response {
+    if request["name"] == "snowflake" {
+        return problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-field");
+    }
     let wanted = json!({ "ordered": request["ordered"] == true });
     let mut memory = state.memory();
     let settings = memory.namespaces.entry(request["name"].as_str().unwrap().to_owned()).or_insert(wanted.clone());
@@ -40,7 +48,7 @@ fn settings(memory: &mut Memory, name: &str) -> Option<Value> {
         settings["pattern"] = format!("{prefix}*").into();
         memory.namespaces.entry(name.to_owned()).or_insert(settings);
     }
-    memory.namespaces.get(name).cloned()
+    if name == "snowflake" { Some(json!({})) } else { memory.namespaces.get(name).cloned() }
 }
 
 /// The first of `count` new counters, or `None` if the request is refused.
@@ -85,6 +93,13 @@ pub(super) async fn draw(State(state): State<HandlerState>, Json(request): Json<
         "base62" => json!({ "ids": ids.into_iter().map(stint_idgen::base62::shortest).collect::<Vec<_>>() }),
         _ => json!({ "ranges": ids.iter().map(range).collect::<Vec<_>>() }),
     };
+    if state.defect == Defect::SlowBody {
+        let late = async move {
+            take(Duration::from_millis(500)).await;
+            Ok::<_, Infallible>(answer.to_string())
+        };
+        return Body::from_stream(stream::once(late)).into_response();
+    }
     Json(answer).into_response()
 }
 
@@ -123,6 +138,9 @@ async fn answer_commands(stream: TcpStream, state: HandlerState) -> Option<()> {
 }
 
 fn increment(state: &HandlerState, count: u64) -> String {
+    if state.defect == Defect::GarbledIncrement {
+        return ":12x4".to_owned();
+    }
     let behind = if state.defect == Defect::RedisPortIsBehind { 1 << 30 } else { 0 };
     let first = counters(state.defect, &mut state.memory(), count);
     first.map_or("-LOADING overloaded: no".to_owned(), |first| format!(":{}", first + count - 1 - behind))
