@@ -78,8 +78,18 @@ class Status(NamedTuple):
     failure: str | None  # each server's last error since IDs last arrived, without the key
 
 
+class _NotCopied(dict):  # type: ignore[type-arg]  # Python 3.8 can't subclass `dict[…]`.
+    """A dict that `pickle` and `deepcopy` replace by an empty one. Two copies of a reserved ID would both issue it."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self.__class__, ()
+
+
 class Ids:
-    """Issues the IDs of one namespace. Share one object between all threads and event loops."""
+    """Issues the IDs of one namespace. Share one object between all threads and event loops.
+
+    A copy made by `pickle` or `deepcopy` has the same settings and API key, and reserves its own IDs.
+    """
 
     def __init__(
         self,
@@ -110,14 +120,15 @@ class Ids:
         self._authorities = None if ca_file is None else _read_authorities(ca_file)
         self._on_demand = on_demand
         self._is_closed = False
-        self._clusters: dict[tuple[int, int], _Cluster] = {}  # by process; the namespaces of a `Client` share this
+        # By process. The namespaces of a `Client` share this.
+        self._clusters: dict[tuple[int, int], _Cluster] = _NotCopied()
         self._use(namespace)
 
     def _use(self, namespace: str) -> None:
         self._namespace = namespace
         # Snowflake IDs contain the time of their reservation, so old ones are dropped.
         self._max_age = max(2 * self._reserve, 1) if namespace == "snowflake" else math.inf
-        self._by_process: dict[tuple[int, int], _Reserved] = {}
+        self._by_process: dict[tuple[int, int], _Reserved] = _NotCopied()
 
     def next(self) -> int:
         """Returns an ID that nobody else gets. Raises `Refused` or `Unavailable`."""
@@ -179,7 +190,7 @@ class Client:
 
     def __init__(self, servers: str | Iterable[str], key: str, **options: Any) -> None:
         self._template = Ids(servers, key, "", **options)
-        self._by_name: dict[str, Ids] = {}
+        self._by_name: dict[str, Ids] = _NotCopied()
 
     def next(self, namespace: str) -> int:
         """Returns an ID of this namespace that nobody else gets. Raises `Refused` or `Unavailable`."""

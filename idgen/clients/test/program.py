@@ -22,6 +22,7 @@ It reads commands from stdin and answers each with a line:
     exhaust NAMESPACES                                     ok; the next refill of each runs out of memory (Python, Java)
     break                                                  how many threads of HTTP clients it has ended (only Java)
     locale NAME                                            ok (only Java)
+    copies COUNT                                           new IDs from each of some copies of both clients (only Python)
     fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
                                                            child's answer to `next` (Rust)
     trust FILE                                             ok; the next client trusts this authority
@@ -33,6 +34,7 @@ SERVERS and KEY are percent-encoded. If there is no ID, the answer is `refused S
 """
 import asyncio
 import concurrent.futures
+import copy
 import functools
 import itertools
 import os
@@ -99,10 +101,18 @@ def fork(count):
 
 def pickled(error):
     try:
-        copy = pickle.loads(pickle.dumps(error))
+        loaded = pickle.loads(pickle.dumps(error))
     except TypeError as failure:
         return repr(failure)
-    return "same" if (repr(copy), vars(copy)) == (repr(error), vars(error)) else repr(copy)
+    return "same" if (repr(loaded), vars(loaded)) == (repr(error), vars(error)) else repr(loaded)
+
+
+def draw_from_copies(count):
+    drawn = []
+    for make_copy in (copy.deepcopy, lambda original: pickle.loads(pickle.dumps(original))):
+        own_ids, own_client = make_copy((ids, client))
+        drawn += [number for _ in range(count) for number in (own_ids.next(), own_client.next(namespace))]
+    return drawn
 
 
 def fail_next_refill(namespace):
@@ -171,6 +181,8 @@ for line in sys.stdin:
             answer = [client.text(arguments[1], arguments[0]) if arguments[1:] else ids.text(arguments[0])]
         elif command == "fork":
             answer = fork(int(arguments[0]))
+        elif command == "copies":
+            answer = draw_from_copies(int(arguments[0]))
         elif command == "why":
             trace = traceback.format_exception(type(last_error), last_error, None)
             answer = f"{''.join(trace)} {last_error!r} {vars(last_error)} {ids!r}".split()

@@ -381,6 +381,12 @@ class Python(Rules, OwnPool, PythonConnections, DyingRefills, Serializing, unitt
         drawn += self.draw(20)
         self.assertEqual((len(drawn), len(set(drawn))), (160, 160))
 
+    def test_a_copy_of_a_used_client_has_none_of_its_ids(self):
+        self.open()
+        commands = ["runs 1", "each orders", "copies 5", "next 8", "each orders,orders"]
+        drawn = [number.partition("-")[0] for command in commands for number in self.ask(command).split()]
+        self.assertEqual((len(drawn), len(set(drawn))), (32, 32))
+
 
 class JavaScript(JavaScriptConnections, Rules, OwnPool, SharingThreads, unittest.TestCase):
     pass
