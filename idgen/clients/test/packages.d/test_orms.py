@@ -52,7 +52,7 @@ class Order(models.Model):
 """
 MIGRATE = block("ids/orms.md", "makemigrations")
 NEW_TABLE = block("ids/orms.md", "# shop/models.py")
-EXISTING_TABLE = NEW_TABLE.replace("models.BigIntegerField", "models.BigAutoField")
+EXISTING_TABLE = NEW_TABLE.replace("fields.StintIdField", "fields.StintAutoField")
 # Each `store` gets an ID that was taken first. Then a row is inserted past the ORM, without an ID.
 RETRY = """
 import sqlite3
@@ -67,6 +67,22 @@ for again in (lambda: store(number), lambda: sqlite3.connect("shop.db").execute(
         continue
     raise AssertionError("another row was stored")
 """
+# A new object gets the ID of an existing row: first from its caller, then from the default.
+TAKEN_ID = """
+import manage
+from django.db import IntegrityError
+from shop.models import Order
+
+first = Order.objects.create(item="paid")
+Order._meta.pk.default = lambda: first.id
+for second in (Order(id=first.id, item="unpaid"), Order(item="unpaid")):
+    try:
+        second.save()
+    except IntegrityError:
+        continue
+    raise AssertionError("the row was overwritten")
+assert Order.objects.get(id=first.id).item == "paid"
+"""
 NO_CHANGES = "python manage.py makemigrations --check\n"
 
 
@@ -78,6 +94,7 @@ class Recipe(unittest.TestCase):
         self.project.prelude = f"""python() {{ '{sys.executable}' "$@"; }}"""
         self.project.write("shop/__init__.py", "")
         self.project.write("shop/ids.py", block("ids/orms.md", "# shop/ids.py"))
+        self.project.write("shop/fields.py", block("ids/orms.md", "# shop/fields.py"))
 
     def python(self, code: str) -> None:
         self.project.run('python -c "$1"', code)
@@ -119,6 +136,13 @@ INSERT = "INSERT INTO shop_order (item) VALUES ('raw')"
 store = lambda number: Order(id=number, item="tea").save()
 """ + RETRY)
         self.assertEqual(self.rows_with_ids_of_stint("shop_order"), 1)
+
+    def test_an_object_has_no_id_until_it_is_saved_and_never_overwrites_a_row(self) -> None:
+        for model in (NEW_TABLE, EXISTING_TABLE):
+            self.use_recipe(model)
+            construct = "import manage, shop.models; assert shop.models.Order().pk is None"
+            self.project.run('unset STINT_KEY STINT_SERVERS; python -c "$1"', construct)
+            self.python(TAKEN_ID)
 
     def test_the_field_can_replace_the_automatic_id_of_a_table_with_rows(self) -> None:
         self.project.write("shop/models.py", MODEL)
