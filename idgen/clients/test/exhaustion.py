@@ -20,11 +20,12 @@ class DyingRefills:
 
 
 class JavaExhaustion(DyingRefills):
-    def test_an_http_client_whose_thread_has_died_is_replaced(self):
+    def test_an_http_client_whose_thread_has_died_is_replaced_each_time(self):
         self.open(reserve=0, timeout=1, patience=10)
         self.draw(4)
-        self.assertNotEqual(self.ask("break"), "0")
-        self.assertEqual(len(set(self.draw(400))), 400)
+        for _ in range(2):
+            self.assertNotEqual(self.ask("break"), "0")
+            self.assertEqual(len(set(self.draw(400))), 400)
 
     def test_a_call_succeeds_soon_after_a_lack_of_file_descriptors(self):
         self.open()
