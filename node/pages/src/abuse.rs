@@ -21,7 +21,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::abuse_store::{DomainEntry, Report};
 use stint_model::ports::audit_store::AuditEntry;
 
-use super::qr::inactive_reason;
+use super::inactive::inactive_reason;
 
 /// How many reports and entries of the audit log the page shows.
 const SHOWN: usize = 50;

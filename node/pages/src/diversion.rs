@@ -7,7 +7,7 @@ use stint_api::http::state::Api;
 use stint_model::domain::link::Link;
 use stint_model::domain::timestamp::UnixMs;
 
-use crate::qr::inactive_reason;
+use crate::inactive::inactive_reason;
 
 pub(crate) struct Diversion {
     /// The words before the target, such as "Since 1 January 2030, everybody goes to".

@@ -14,6 +14,7 @@ mod guesser;
 mod home;
 mod ids;
 mod import;
+mod inactive;
 mod invitation;
 mod keys;
 mod link;
@@ -30,6 +31,7 @@ mod scripted;
 mod sharing;
 mod sso;
 mod statistics;
+mod tags;
 mod team_statistics;
 mod teams;
 

@@ -31,10 +31,11 @@ use stint_service::shared_stats::Shown;
 use stint_service::stats::Selection;
 
 use super::bin;
-use super::qr::{Look, ShortLink, file_name, inactive_reason};
+use super::qr::{Look, ShortLink, file_name};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::diversion::Diversion;
+use crate::inactive::inactive_reason;
 use crate::scripted::name_next_page;
 
 /// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired

@@ -23,7 +23,7 @@ use stint_model::domain::redirect::RedirectOptions;
 pub(super) use self::editor::Editor;
 pub(super) use self::schedule::notes_on_rows;
 use self::times::Moment;
-use super::links::split_tags;
+use super::tags::split_tags;
 
 /// The value that browsers send for a ticked box.
 const TICKED: &str = "on";

@@ -4,7 +4,7 @@ mod actions;
 mod export;
 mod filter;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use askama::Template;
@@ -30,7 +30,8 @@ use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::diversion::Diversion;
 use super::domain_choice::{self, Choice};
-use super::qr::{Existing, ShortLink, inactive_reason};
+use super::inactive::inactive_reason;
+use super::qr::{Existing, ShortLink};
 
 /// How many links a page shows.
 const PAGE: usize = 50;
@@ -208,14 +209,4 @@ impl Row {
             last_day: content.expires_at.filter(|end| *end > now).map(day),
         })
     }
-}
-
-/// Splits comma-separated tags. Of tags that differ only in case, the first is kept.
-pub(super) fn split_tags(text: &str) -> Vec<String> {
-    let mut seen = HashSet::new();
-    text.split(',')
-        .map(str::trim)
-        .filter(|tag| !tag.is_empty() && seen.insert(caseless(tag)))
-        .map(str::to_owned)
-        .collect()
 }

@@ -11,6 +11,7 @@ use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::timestamp::UnixMs;
 
 use crate::diversion::Diversion;
+use crate::inactive::inactive_reason;
 use crate::link_form::notes_on_rows;
 
 pub(super) struct ShortLink {
@@ -107,20 +108,4 @@ impl ShortLink {
 
 pub(super) fn file_name(link_name: &str) -> String {
     link_name.replace('/', "-")
-}
-
-/// Why visitors can't follow a link now, in a word or two.
-pub(super) fn inactive_reason(api: &Api, link: &Link, now: UnixMs) -> Option<&'static str> {
-    match link.state_at(now) {
-        _ if api.targets.blocks(link) => Some("Domain blocked"),
-        LinkState::Scheduled(_) => Some("Scheduled"),
-        LinkState::Live(_) => None,
-        LinkState::Limited(_) => {
-            let limit = link.content.as_ref()?.limit?;
-            (limit.visits >= limit.max).then_some("Used up")
-        }
-        LinkState::Disabled(disabled) => Some(if disabled.is_legal() { "Blocked" } else { "Disabled" }),
-        LinkState::Expired(_) => Some("Expired"),
-        LinkState::Deleted => Some("Deleted"),
-    }
 }

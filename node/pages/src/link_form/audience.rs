@@ -1,7 +1,7 @@
 //! Compares the visitors of two rows, by device, language and country.
 
 use super::rules::Row;
-use crate::links::split_tags;
+use crate::tags::split_tags;
 use crate::names::{country_code, language_code};
 
 /// The operating systems, each with the kinds of devices that run it.

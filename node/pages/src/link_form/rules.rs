@@ -6,7 +6,7 @@ use stint_model::domain::redirect::Rule;
 
 use super::times::Moment;
 use super::{LinkForm, campaign, given, unwrapped, wrong};
-use crate::links::split_tags;
+use crate::tags::split_tags;
 use crate::names::{country_code, language_code};
 
 const DEVICES: [(&str, &str); 11] = [

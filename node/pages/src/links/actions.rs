@@ -27,7 +27,7 @@ use tokio::time::timeout_at;
 use url::form_urlencoded::{self, Serializer};
 
 use self::outcome::Outcome;
-use super::split_tags;
+use crate::tags::split_tags;
 
 /// How many links are changed at the same time.
 const AT_ONCE: usize = 8;
