@@ -42,8 +42,9 @@ def setUpModule() -> None:
 
 
 def statement(containing: str) -> str:
-    """Returns the one piece of code in the text of docs/ids/unique-ids.md that contains this text."""
-    [found] = re.findall(rf"`([^`\n]*{re.escape(containing)}[^`\n]*)`", (ROOT / "docs/ids/unique-ids.md").read_text())
+    """Returns the one piece of code in the text of docs/ids/move-to-stint.md that contains this text."""
+    page = (ROOT / "docs/ids/move-to-stint.md").read_text()
+    [found] = re.findall(rf"`([^`\n]*{re.escape(containing)}[^`\n]*)`", page)
     return str(found)
 
 

@@ -165,7 +165,7 @@ async fn the_guides_floors_keep_the_patterns_settings_and_a_refused_floor_create
     let (node, admin) = (&nodes.nodes[0], nodes.nodes[0].client());
     create(&admin, PATTERNS, &json!({ "pattern": "invoice.*", "compact": true, "max": 999_999 })).await;
     let environment = [("STINT_SERVER", node.base.as_str()), ("STINT_KEY", node.key.as_str())];
-    let step = commands("ids/unique-ids.md", "move a tenant");
+    let step = commands("ids/move-to-stint.md", "move a tenant");
     // In a terminal, the command reads the namespace first.
     shell(&format!("script -qec '{step}' /dev/null"), nodes.cluster.dir.path(), &environment).await;
     let namespace = admin.get(&format!("{NAMESPACES}/invoice.7")).await.json();
