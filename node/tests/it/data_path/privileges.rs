@@ -42,7 +42,7 @@ fn cure(said: &str) -> &str {
 async fn the_documented_setup_for_supabase_hides_the_tables_from_its_data_api() {
     let server = Postgres::start();
     server.execute(SUPABASE);
-    let page = std::fs::read_to_string("../docs/running/database.md").unwrap();
+    let page = std::fs::read_to_string("../docs/running/services.md").unwrap();
     let recipe = page.split("<!-- tested: supabase -->\n```sql").nth(1).unwrap().split("```").next().unwrap();
     server.execute(&format!("SET ROLE project; {recipe}"));
     let url = url_of(&server, "stint");
