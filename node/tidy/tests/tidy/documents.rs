@@ -65,7 +65,7 @@ pub(crate) fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// The fragments that lead to the headings of a document, as GitHub and mdBook derive them.
-fn anchors(text: &str) -> BTreeSet<String> {
+pub(crate) fn anchors(text: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     for title in prose(text).filter_map(|(_, line)| heading(line)) {
         let kept = title.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
@@ -79,7 +79,7 @@ fn anchors(text: &str) -> BTreeSet<String> {
 }
 
 /// The title, if the line is a heading.
-fn heading(line: &str) -> Option<&str> {
+pub(crate) fn heading(line: &str) -> Option<&str> {
     let (marks, title) = line.split_once(' ')?;
     let is_heading = (1..=6).contains(&marks.len()) && marks.bytes().all(|mark| mark == b'#');
     is_heading.then_some(title.trim())

@@ -125,21 +125,32 @@ pub(crate) fn top_level(names: &BTreeSet<String>) -> Vec<Violation> {
 
 /// The entries at the top level: those that git would track, or all of them without git.
 pub(crate) fn top_level_names(root: &Path) -> BTreeSet<String> {
+    all(root).iter().filter_map(|path| path.split('/').next()).map(str::to_owned).collect()
+}
+
+/// The paths of the repository's files, from its root: those that git tracks, or all of them without git.
+pub(crate) fn all(root: &Path) -> Vec<String> {
     let git = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output();
     if root.join(".git").exists()
         && let Ok(listed) = git
         && listed.status.success()
     {
         let listed = String::from_utf8(listed.stdout).expect("the repository's names are text");
-        return listed.split_terminator('\0').filter_map(|path| path.split('/').next()).map(str::to_owned).collect();
+        return listed.split_terminator('\0').map(str::to_owned).collect();
     }
-    let entries = std::fs::read_dir(root).expect("the repository can be read");
-    let names = entries.map(|entry| entry.expect("it can be read").file_name().to_string_lossy().into_owned());
-    names.filter(|name| !LEFT_BEHIND.contains(&name.as_str())).collect()
+    let folders = [root.to_owned(), root.join(".ci"), root.join(".github")];
+    folders.iter().flat_map(|dir| below(dir)).map(|path| shown(root, &path)).collect()
 }
 
 /// All files with this extension below `dir`, sorted. Leaves out hidden directories and [`LEFT_BEHIND`].
 pub(crate) fn under(dir: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut found = below(dir);
+    found.retain(|path| path.extension().is_some_and(|found| found == extension));
+    found
+}
+
+/// Like [`under`], for files of any kind.
+fn below(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut waiting = vec![dir.to_owned()];
     while let Some(dir) = waiting.pop() {
@@ -148,7 +159,7 @@ pub(crate) fn under(dir: &Path, extension: &str) -> Vec<PathBuf> {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             if path.is_dir() && !name.starts_with('.') && !LEFT_BEHIND.contains(&&*name) {
                 waiting.push(path);
-            } else if path.is_file() && path.extension().is_some_and(|found| found == extension) {
+            } else if path.is_file() {
                 found.push(path);
             }
         }

@@ -3,6 +3,7 @@
 //! Each rule is a function from sources to violations. A test passes a violating snippet to each rule, to show that the
 //! rule can fail.
 
+mod citations;
 mod documents;
 mod files;
 mod readme;
@@ -146,6 +147,21 @@ fn relative_links_in_documents_lead_to_files_and_headings() {
             documents::links(&files::shown(&root, path), &text, read)
         })
         .collect();
+    expect_none(&violations);
+}
+
+#[test]
+fn pages_and_headings_that_code_scripts_alerts_and_settings_cite_exist() {
+    let root = repository();
+    let mut paths = files::all(&root);
+    paths.retain(|path| citations::applies_to(path));
+    for file in ["compose/restore", "dashboards/rules/alerts.yml", "node/config/config.default.toml", ".ci/guides"] {
+        assert!(paths.iter().any(|path| path == file), "{file} was not found under {}", root.display());
+    }
+    let read = |path: &str| std::fs::read_to_string(root.join(path)).ok();
+    // Images and archives have no text.
+    let check = |path: &String| citations::missing(path, &read(path).unwrap_or_default(), read);
+    let violations: Vec<_> = paths.iter().flat_map(check).collect();
     expect_none(&violations);
 }
 
