@@ -165,7 +165,7 @@ async fn a_good_key_is_not_blamed_for_its_certificate() {
 
 #[tokio::test]
 async fn the_guide_leads_from_a_private_authority_to_a_client() {
-    let page = "ids/id-cluster.md";
+    let page = "ids/try-a-cluster.md";
     let five_commands = commands(page, "five commands");
     let steps = [five_commands.split("# 3.").next().unwrap(), &commands(page, "https")].concat();
     let dir = tempfile::tempdir().unwrap();

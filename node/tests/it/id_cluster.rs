@@ -111,7 +111,7 @@ async fn without_the_flag_an_allocator_opens_no_port_for_ids() {
 
 #[tokio::test]
 async fn the_guide_reaches_the_first_id_in_five_commands() {
-    let guide = commands("ids/id-cluster.md", "five commands");
+    let guide = commands("ids/try-a-cluster.md", "five commands");
     assert_eq!(guide.lines().filter(|line| line.starts_with('#')).count(), 5, "{guide}");
     let dir = tempfile::tempdir().unwrap();
     // The ports are fixed, so the processes get a loopback address of their own.

@@ -123,12 +123,17 @@ async fn the_guide_works_as_typed_with_stint_dev() {
 }
 
 #[tokio::test]
-async fn the_guide_works_as_typed_after_the_quick_start_of_the_allocators() {
+async fn the_guide_works_as_typed_on_a_node_without_a_database() {
+    let start = "export STINT_ADMIN_KEY=$(openssl rand -hex 32)
+        touch keys.jsonl
+        STINT_AUTH__KEYS_PATH=keys.jsonl stint allocator --serve-ids --bootstrap --peers 1=127.0.0.1:7101 \
+          --listen 127.0.0.1:7101 --http-listen 127.0.0.1:8080 --admin-listen 127.0.0.1:9464 &
+        until stint healthcheck --url http://127.0.0.1:9464/readyz; do sleep 1; done";
     let dir = tempfile::tempdir().unwrap();
     let guide = guide("create a key in a file");
     // The ports are fixed, so the processes get a loopback address of their own.
     let [_, high, middle, low] = std::process::id().to_be_bytes();
-    let typed = [commands("running/allocator.md", "quick start"), guide.clone()].join("\n");
+    let typed = format!("{start}\n{guide}");
     let typed = typed.replace("127.0.0.1", &format!("127.{}.{middle}.{low}", 100 + high));
     std::fs::write(dir.path().join("typed"), format!("trap 'kill -KILL $(jobs -p)' EXIT\n{typed}")).unwrap();
     check_answers(&guide, shell("timeout 90 bash -e typed", dir.path(), &[]).await);
