@@ -85,12 +85,13 @@ checks:
 	.ci/package --quick
 	$(MAKE) chaos-short
 
-## Checks what must hold before a change is merged: `lint`, `test` and `test-slow` with LONG=1 and 200 seeds, `checks` and `instructions`.
+## Checks what must hold before a change is merged: `lint`, `test` and `test-slow` with LONG=1 and 200 seeds, `checks`, the guides to recovery, and `instructions`.
 verify:
 	$(MAKE) lint
 	$(MAKE) test LONG=1
 	STINT_SIM_SEEDS=$(or $(SEEDS),200) $(MAKE) test-slow LONG=1
 	$(MAKE) checks
+	.ci/guides ids total-loss
 	$(MAKE) instructions
 
 ## Formats the code, and applies the fixes that clippy suggests.

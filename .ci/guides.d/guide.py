@@ -54,10 +54,13 @@ class Guide:
         """Follows these blocks in turn, and returns the last one's output."""
         output = ""
         for block in (block for name in names for block in self.take(name)):
-            place = re.match(r"# (?:On|/\S+ on) (.+)", block.text)
-            machines = [self.network[name] for name in (place[1] if place else self.machine).split(", ")]
-            output = in_parallel(partial(self.apply, block), machines)[0]
+            output = self.follow_block(block)
         return output
+
+    def follow_block(self, block: Block) -> str:
+        place = re.match(r"# (?:On|/\S+ on) (.+)", block.text)
+        machines = [self.network[name] for name in (place[1] if place else self.machine).split(", ")]
+        return in_parallel(partial(self.apply, block), machines)[0]
 
     def apply(self, block: Block, machine: Machine) -> str:
         if path := re.match(r"# (/\S+)", block.text):
@@ -66,5 +69,12 @@ class Guide:
         return machine.run(block.text, self.user)
 
     def expect_all_used(self, *except_for: str) -> None:
-        left = [block.text for block in self.blocks if not block.used and block.name not in except_for]
+        """`except_for` has names of blocks, or headings."""
+        self.expect_used([block for block in self.blocks if not {block.name, block.heading} & set(except_for)])
+
+    def expect_sections_used(self, *headings: str) -> None:
+        self.expect_used([block for block in self.blocks if block.heading in headings])
+
+    def expect_used(self, blocks: list[Block]) -> None:
+        left = [block.text for block in blocks if not block.used]
         assert not left, f"no test runs these blocks of {self.page}:\n" + "\n".join(left)

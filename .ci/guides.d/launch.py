@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from walkthroughs import SCENARIOS
+from walkthroughs import DEFAULT_SCENARIOS, SCENARIOS
 
 # What a rented server comes with, and the test's own tools.
 BASE = "systemd sudo openssh-server ca-certificates iproute2 curl python3 pebble dnsmasq-base"
@@ -73,7 +73,7 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=".ci/guides")
     parser.add_argument("--program", type=Path, required=True)
     parser.add_argument("--debian", choices=LIBRARIES, default=release)
-    parser.add_argument("scenarios", nargs="*", default=list(SCENARIOS), help=", ".join(SCENARIOS))
+    parser.add_argument("scenarios", nargs="*", default=DEFAULT_SCENARIOS, help=", ".join(SCENARIOS))
     options = parser.parse_args()
     if not set(options.scenarios) <= set(SCENARIOS):
         parser.error(f"the scenarios are: {', '.join(SCENARIOS)}")

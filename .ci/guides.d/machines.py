@@ -1,7 +1,9 @@
 """Debian machines on a private network without internet. They exist only in memory, in the caller's namespaces."""
 
 import os
+import signal
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -15,9 +17,9 @@ CHECKOUT = "/srv/stint"
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
 # systemd-nspawn expects a control group of its own, as a service would have.
 BOOT = """
-mkdir -p "$2" /run/machines/$1/{changes,work,root}
 echo $$ >"$2/cgroup.procs"
-cd /run/machines/$1
+cd "$(mktemp -d /run/$1.XXXXXX)"
+mkdir changes work root
 mount -t overlay overlay -o lowerdir=/run/debian,upperdir=changes,workdir=work root
 echo $1 >root/etc/hostname
 exec unshare --cgroup --pid --fork --mount-proc sh -ec '
@@ -43,18 +45,29 @@ class Machine:
     def __init__(self, name: str, address: str, cgroup: Path) -> None:
         self.name = name
         self.address = address
-        command = ["bash", "-ec", BOOT, "boot", name, str(cgroup / name)]
-        container = subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.DEVNULL)
+        # A machine that replaces another has the same name, but its own control group and files.
+        own_cgroup = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=cgroup))
+        own_cgroup.chmod(0o755)
+        command = ["bash", "-ec", BOOT, "boot", name, str(own_cgroup)]
+        # When a machine is destroyed, systemd-nspawn prints all that its console has shown.
+        self.container = subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
 
         def has_booted() -> bool:
-            assert container.poll() is None, f"{name} doesn't boot"
-            for processes in (cgroup / name).glob("payload/init.scope/cgroup.procs"):
+            assert self.container.poll() is None, f"{name} doesn't boot"
+            for processes in own_cgroup.glob("payload/init.scope/cgroup.procs"):
                 self.init = min(map(int, processes.read_text().split()), default=0)
                 return self.init > 0 and self.succeeds("systemctl is-active multi-user.target")
             return False
 
         eventually(f"{name} has booted", has_booted)
         self.run(f"ip address add {address}/16 dev host0; ip link set host0 up")
+
+    def destroy(self) -> None:
+        """Ends the machine as a power cut would."""
+        # The kernel would remove the interface only a little later, when a replacement may already need its name.
+        self.run("ip link delete host0")
+        os.kill(self.init, signal.SIGKILL)
+        self.container.wait(60)
 
     def attempt(self, commands: str, user: str = "root", stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Runs commands like a terminal, which continues after one has failed."""
@@ -90,6 +103,7 @@ class Network:
     def __init__(self, archive: str, program: str, cgroup: Path) -> None:
         assert os.getpid() == 1, "this changes mounts and the network: start it with .ci/guides"
         subprocess.run(["bash", ".ci/guides.d/prepare", archive, program], env=ENVIRONMENT, check=True)
+        cgroup.mkdir()
         self.cgroup = cgroup
         self.machines: dict[str, Machine] = {}
 
@@ -106,8 +120,21 @@ class Network:
         reliable = "PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0"
         outside.start("authority", f"env {reliable} pebble -config /etc/pebble.json")
         outside.wait_for("curl -fsS https://outside:15000/roots/0 -o /run/root.pem")
-        root = outside.run("cat /run/root.pem") + "\n"
-        for machine in booted:
+        self.trust_authority(booted)
+
+    def replace(self, *names: str) -> None:
+        """Destroys these machines with their disks, and starts new ones with the same names and addresses."""
+        lost = [self.machines.pop(name) for name in names]
+        in_parallel(Machine.destroy, lost)
+        booted = in_parallel(lambda old: Machine(old.name, old.address, self.cgroup), lost)
+        self.machines.update({machine.name: machine for machine in booted})
+        self.trust_authority(booted)
+        for machine in self.machines.values():
+            machine.run("ip neighbour flush all")
+
+    def trust_authority(self, machines: list[Machine]) -> None:
+        root = self["outside"].run("cat /run/root.pem") + "\n"
+        for machine in machines:
             machine.write("/usr/local/share/ca-certificates/root.crt", root)
             machine.run("cat >>/etc/ssl/certs/ca-certificates.crt", stdin=root)
 

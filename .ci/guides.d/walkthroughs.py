@@ -5,9 +5,13 @@ import sys
 import time
 from pathlib import Path
 
+import id_cluster
 from guide import Guide
 from machines import Machine, Network, eventually, in_parallel
 from proxies import Visitor, check_logs, check_nginx, check_renewal
+
+FLEET = ["lb-1", "admin", "app-1", "app-2", "core-1", "core-2", "core-3", "db-1", "db-2", "db-3", "cache-1"]
+TOTAL_LOSS = "Rebuild a fleet after a total loss"
 
 
 def single(network: Network) -> None:
@@ -42,15 +46,20 @@ def single(network: Network) -> None:
     guide.expect_all_used()
 
 
-def fleet(network: Network) -> None:
-    network.boot("lb-1", "admin", "app-1", "app-2", "core-1", "core-2", "core-3", "db-1", "db-2", "db-3", "cache-1")
-    visitor = Visitor(network["outside"])
-    apps = [network["app-1"], network["app-2"]]
-    guide = Guide("running/several-machines.md", network, "admin")
+def set_up_servers(guide: Guide) -> None:
+    """Sets up all of a fleet but its shorteners."""
     guide.follow("Create the secrets")
     # These don't depend on each other, and mostly wait.
     parts = [["Postgres", "Make a replica"], ["Redis", "Allocators"], ["The load balancer"]]
     in_parallel(lambda headings: guide.follow(*headings), parts)
+
+
+def fleet(network: Network) -> None:
+    network.boot(*FLEET)
+    visitor = Visitor(network["outside"])
+    apps = [network["app-1"], network["app-2"]]
+    guide = Guide("running/several-machines.md", network, "admin")
+    set_up_servers(guide)
     guide.follow("Shorteners")
     visitor.wait_for_site()
     visitor.key = guide.follow("Create a link")
@@ -75,9 +84,8 @@ def fleet(network: Network) -> None:
         network["admin"].run(f'psql "$(cat /etc/stint/{url})&target_session_attrs=primary" -c "{statement}"')
     restore_directory(network["admin"], backup)
     # small_namespaces.rs, id_kinds/restores.rs and accidents/half_restored.rs in node/tests/it run these.
-    backup.expect_all_used(
-        "resume a namespace", "resume a pattern", "resume a scrambled namespace", "complete a restore"
-    )
+    in_rust = ["resume a namespace", "resume a pattern", "resume a scrambled namespace", "complete a restore"]
+    backup.expect_all_used(*in_rust, TOTAL_LOSS, *id_cluster.RECOVERY)
 
     stop_shorteners(network)
     check_nginx(visitor, network["lb-1"], apps)
@@ -157,6 +165,44 @@ def expect_restored(visitor: Visitor, kept: str, lost: str) -> None:
     eventually("the link from after the backup is gone", lambda: visitor.status(lost) == 404)
 
 
+def total_loss(network: Network) -> None:
+    """All machines of a fleet are lost. Only the code key, the dump and the export are left."""
+    network.boot(*FLEET)
+    visitor = Visitor(network["outside"])
+    guide = Guide("running/several-machines.md", network, "admin")
+    backup = Guide("running/backup.md", network, "admin")
+    set_up_servers(guide)
+    guide.follow("Shorteners")
+    visitor.wait_for_site()
+    visitor.key = guide.follow("Create a link")
+    kept = visitor.shorten("kept")
+    as_admin = "export STINT_KEY_FILE=/etc/stint/admin_key STINT_SERVER=https://sho.rt\n"
+    network["admin"].run(as_admin + "stint namespaces create orders")
+    addresses = backup.commands("set the addresses")
+    network["admin"].run(addresses + backup.commands("back up a fleet", "export the allocators"))
+    files = "-C /etc/stint code_key -C /var/backups/stint stint.dump allocators.json"
+    saved = network["admin"].run(f"tar -c {files} | base64")
+    lost = visitor.shorten("lost")
+    highest = int(network["admin"].run(as_admin + "stint ids orders --count 100000 | tail -n 1"))
+
+    network.replace(*FLEET)
+    admin = network["admin"]
+    admin.run("base64 -d | tar -x", stdin=saved)
+    backup.follow("bring back the code key")
+    set_up_servers(guide)
+    # The shorteners get their keys, settings and unit, but don't start.
+    for block in guide.take("Shorteners"):
+        if block.name != "migrate" and "systemctl enable" not in block.text:
+            guide.follow_block(block)
+    admin.run(addresses + backup.commands("restore a fleet", "import the export of the fleet"))
+    backup.follow("start the first shortener", "start the other shorteners")
+    assert "--repair" not in network["app-1"].run("systemctl show -p ExecStart stint-shortener"), "the flag stays"
+    visitor.wait_for_site()
+    expect_restored(visitor, kept, lost)
+    assert int(admin.run(as_admin + "stint ids orders")) > highest, "an ID was issued twice"
+    backup.expect_sections_used(TOTAL_LOSS)
+
+
 def compose(network: Network) -> None:
     """The nginx of Compose, started by its own script. dnsmasq takes the place of Docker's DNS."""
     network.boot("nginx", "shortener")
@@ -173,7 +219,9 @@ def compose(network: Network) -> None:
     check_nginx(Visitor(outside), proxy, [network["shortener"]])
 
 
-SCENARIOS = {"single": single, "fleet": fleet, "compose": compose}
+SCENARIOS = {"single": single, "fleet": fleet, "compose": compose, "ids": id_cluster.ids, "total-loss": total_loss}
+# The others would add more than a minute to every run of CI. `make verify` names them.
+DEFAULT_SCENARIOS = ["single", "fleet", "compose"]
 
 
 def main(name: str, archive: str, program: str, cgroup: str) -> None:
