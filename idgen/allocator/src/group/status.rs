@@ -161,6 +161,10 @@ impl Group {
         });
         self.describe_members(&mut condition);
         self.describe_distances(&mut condition);
+        if !condition.lacking_cpu_time.is_empty() {
+            // A member that waits for CPU time answers late, which says nothing about its distance.
+            condition.needed_round_trip_ms = None;
+        }
         condition.has_working_leader = Some(self.working_leader().is_some());
         condition.ordered_window = Some(self.proposer.windows.lock().largest);
         let answering: Vec<_> = self.survey.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();

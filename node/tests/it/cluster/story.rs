@@ -81,9 +81,13 @@ async fn a_member_that_is_stopped_again_and_again_is_reported_as_short_of_cpu_ti
             }
         }
     };
-    let diagnosed = eventually("the doctor's first finding", || async {
-        node.client().get("/api/v1/diagnosis").await.json()["findings"][0]["kind"] == "allocator-lacks-cpu"
-    });
+    let diagnosed = async {
+        eventually("the doctor's first finding", || async {
+            node.client().get("/api/v1/diagnosis").await.json()["findings"][0]["kind"] == "allocator-lacks-cpu"
+        })
+        .await;
+        cluster.wait_for_verdict(&format!("node {follower} is short of CPU time")).await;
+    };
     tokio::select! {
         () = diagnosed => member.signal("CONT").await,
         never = limiting => never,

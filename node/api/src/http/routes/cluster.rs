@@ -60,6 +60,7 @@ pub(crate) struct ClusterResponse {
 
 /// One member of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, which are fields of the API")]
 pub(crate) struct MemberResponse {
     /// Its number.
     node_id: u64,
@@ -82,6 +83,8 @@ pub(crate) struct MemberResponse {
     stuck: bool,
     /// Whether the member receives log entries, but can't connect to the leader to pass on requests.
     cannot_call_leader: bool,
+    /// Whether the member's process keeps waiting for CPU time, usually because of a CPU limit.
+    lacks_cpu_time: bool,
     /// The round trip to it from the allocator that reports this status, in milliseconds: the fastest of the last ten
     /// polls. Null for that allocator itself, and if the member doesn't respond.
     round_trip_ms: Option<f64>,
@@ -122,7 +125,7 @@ pub(crate) struct AddMemberRequest {
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TransferLeaderRequest {
-    /// The number of the voter that becomes the leader. By default, the one with the most recent log.
+    /// The number of the voter that becomes the leader. By default, a healthy voter with the highest priority.
     node_id: Option<u64>,
 }
 
@@ -145,6 +148,7 @@ impl MemberResponse {
             recovering,
             stuck,
             cannot_call_leader,
+            lacks_cpu_time: condition.lacking_cpu_time.contains(&node_id),
             round_trip_ms: condition.round_trip_ms(node_id),
             leader_priority: condition.leader_priorities.get(&node_id).copied().unwrap_or(0),
         }

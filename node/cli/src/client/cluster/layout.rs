@@ -127,8 +127,13 @@ fn verdict(cluster: &Cluster) -> String {
         problems
             .push(format!("use an odd number of voters: {voters} survive no more failures than {} would", voters - 1));
     }
+    // This alone stops nothing, but it comes first, because it can cause all the other problems.
+    let starved = cluster.members.iter().filter(|member| member.lacks_cpu_time);
+    let causes: Vec<_> =
+        starved.map(|member| format!("node {} is short of CPU time (check its CPU limit)", member.node_id)).collect();
     match (problems.is_empty(), voters) {
-        (false, _) => format!("UNHEALTHY: {}", problems.join("; ")),
+        (false, _) => format!("UNHEALTHY: {}", [causes, problems].concat().join("; ")),
+        (true, _) if !causes.is_empty() => format!("healthy, but {}", causes.join("; ")),
         // Scripts wait for "healthy" after each restart, also while they roll out that setting.
         (true, _) if let Some(ms) = cluster.needed_round_trip_ms => {
             format!("healthy, but the members are too far apart for a safe failover: {}", round_trip_advice(ms))

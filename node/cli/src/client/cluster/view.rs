@@ -27,6 +27,7 @@ pub(super) struct Cluster {
 }
 
 #[derive(Debug, Deserialize, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, which are fields of the API")]
 pub(super) struct Member {
     pub(super) node_id: u64,
     pub(super) address: String,
@@ -42,6 +43,8 @@ pub(super) struct Member {
     pub(super) stuck: bool,
     #[serde(default)]
     pub(super) cannot_call_leader: bool,
+    #[serde(default)]
+    pub(super) lacks_cpu_time: bool,
     pub(super) round_trip_ms: Option<f64>,
     #[serde(default)]
     pub(super) leader_priority: u32,
@@ -118,6 +121,7 @@ impl Member {
             recovering,
             stuck,
             cannot_call_leader,
+            lacks_cpu_time: condition.lacking_cpu_time.contains(&node_id),
             round_trip_ms: condition.round_trip_ms(node_id),
             leader_priority: condition.leader_priorities.get(&node_id).copied().unwrap_or(0),
         }
