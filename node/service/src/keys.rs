@@ -308,7 +308,7 @@ impl ManageKeys {
             let new =
                 self.insert(by, Some(owner), KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?;
             self.store.expire_key(id, self.now().plus(grace)).await?;
-            self.known.clear();
+            self.forget(id);
             Ok(Some(new))
         };
         self.audit.record(by, "key.rotate", details, rotating).await
@@ -340,8 +340,13 @@ impl ManageKeys {
         let Some(key) = self.find_by_id(id).await? else { return Ok(None) };
         let details = format!("key {id} `{}`", key.name);
         let record = self.audit.record(by, "key.revoke", details, self.store.revoke_key(id, self.now())).await?;
-        self.known.clear();
+        self.forget(id);
         Ok(record)
+    }
+
+    /// Removes one key from the cache. The others must stay, because [`IdentifyCallers::has_seen`] relies on them.
+    fn forget(&self, id: i64) {
+        self.known.retain(|_, (identity, _)| identity.key_id != Some(id));
     }
 
     async fn find_by_id(&self, id: i64) -> Result<Option<KeyRecord>, StoreError> {

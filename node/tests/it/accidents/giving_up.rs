@@ -140,6 +140,8 @@ async fn requests_that_end_in_the_lookup_of_their_key_count_once_if_the_node_has
     let token = shop.get("/api/v1/token").await.json()["token"].as_str().unwrap().to_owned();
     let yourls = |token: &str| format!("/yourls-api.php?action=shorturl&url=https://example.com/&signature={token}");
     assert_eq!(node.client().with_key(None).get(&yourls(&token)).await.status, 200);
+    let other = node.client().post("/api/v1/keys", &json!({ "name": "other", "scopes": ["ids"] })).await.json();
+    assert_eq!(node.client().delete(&format!("/api/v1/keys/{}", other["id"])).await.status, 204);
     let link = json!({ "url": "https://example.com/" });
     let next = "/api/v1/namespaces/orders/next";
 
