@@ -7,6 +7,7 @@ mod chronicle;
 mod commands;
 mod description;
 mod distance;
+mod freshness;
 mod hand_over;
 mod leader;
 mod members;

@@ -2,18 +2,20 @@
 //! cluster needs.
 
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::future::{Future, ready};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{BoxStream, Stream, StreamExt as _};
 use http::{HeaderMap, Response, StatusCode};
 use hyper::body::Incoming;
 use openraft::alias::VoteOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::RPCOption;
+use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
     AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
     VoteResponse,
@@ -43,6 +45,9 @@ const PAUSE_AFTER_FAILED_HEARTBEAT: Duration = Duration::from_millis(25);
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node may take to join.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A follower's answers to a stream of appends.
+type Answers<'a> = BoxStream<'a, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 /// The connections to the other members. Clones share them.
 #[derive(Clone, Debug)]
@@ -283,6 +288,17 @@ impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
         Ok(result)
     }
 
+    fn stream_append<S>(
+        &mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'_, Result<Answers<'_>, RPCError<TypeConfig>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        stream_append_sequential(self, without_commit_notices(requests), option)
+    }
+
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
@@ -331,6 +347,26 @@ impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
         let answer = self.to.call(path::TRANSFER, request.encode(), RAFT_TIMEOUT).await;
         answer.map(|_| Ok(())).map_err(|error| rpc_error(&error))
     }
+}
+
+/// Drops the requests whose only purpose is to announce a commit.
+///
+/// After each commit, openraft sends every follower a request without entries. Requests to one follower go out one at a
+/// time, so the next entry would wait for that answer, and a busy caller would wait for nearly two round trips. The next
+/// entry or heartbeat carries the commit too, so followers just apply an entry up to one heartbeat later.
+///
+/// A stream's first request always goes out, because heartbeats and probes have no entries either, and each is the first
+/// of its stream. A dropped request gets no answer, which openraft allows. Inventing one would be unsafe: an answer
+/// proves that the follower still accepts this leader, and ordered IDs from windows rely on that proof.
+fn without_commit_notices(
+    requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
+) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin {
+    let mut is_first = true;
+    requests.filter(move |request| {
+        let is_needed = is_first || !request.entries.is_empty();
+        is_first = false;
+        ready(is_needed)
+    })
 }
 
 fn decoded<A: Message>(answer: Result<Response<Bytes>, CallError>) -> Result<A, RPCError<TypeConfig>> {

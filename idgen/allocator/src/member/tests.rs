@@ -2,6 +2,7 @@
 
 mod batches;
 mod cluster;
+mod freshness;
 mod questions;
 mod settings;
 mod silence;

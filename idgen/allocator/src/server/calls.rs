@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use stint_idgen::allocator::{Command, NamespaceName, Reply};
+use tokio::time::Instant;
 
 use super::super::codec::{decode_record, encode_record};
 use super::super::group::{Group, Outcome};
@@ -43,8 +44,8 @@ const COMMAND_PATIENCE: Duration = Duration::from_millis(300);
 const CHANGE_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The questions that a follower passes on to the leader. If the leader doesn't answer, the follower does.
-const FOR_THE_LEADER: [&str; 7] =
-    [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::GRANTS, path::EXPORT];
+const FOR_THE_LEADER: [&str; 8] =
+    [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::PATTERN, path::ORIGIN, path::GRANTS, path::EXPORT];
 
 type Answer = Result<Bytes, Refusal>;
 /// This member's own answer, or the leader's.
@@ -104,6 +105,7 @@ async fn answer_if_allowed(
     if is_raft {
         return Ok(with_body(answer_member(group, path, headers, body).await?));
     }
+    let arrived = Instant::now();
     if !headers.contains_key(SENDER)
         && let Some(path) = FOR_THE_LEADER.into_iter().find(|known| *known == path)
         && let Some(answer) = Box::pin(group.leaders_answer(path, body.clone())).await
@@ -111,6 +113,12 @@ async fn answer_if_allowed(
         let mut response = Response::new(Either::Right(answer));
         describe_group(group, path, response.headers_mut());
         return Ok(response);
+    }
+    if path == path::AUDIT || FOR_THE_LEADER.contains(&path) {
+        let is_fresh = Box::pin(group.await_applied(arrived)).await;
+        if path == path::EXPORT && !is_fresh {
+            group.check_no_election_pending()?;
+        }
     }
     answer_for_group(group, path, headers, &body).await
 }
