@@ -43,7 +43,7 @@ async fn stint_issues_no_id_that_hutool_can_create_in_the_guides_data_centers() 
 
 /// Whether the manual's check accepts these IDs, with its values for the library.
 async fn accepted(cluster: &Cluster, library: &str, lease: &Value, ids: [u64; 3]) -> Vec<bool> {
-    let page = page("worker-leases.md");
+    let page = page("snowflake.md");
     let row = page.lines().find(|line| line.starts_with('|') && line.contains(library)).unwrap();
     let values = row.split('|').skip(2).collect::<Vec<_>>().join(",");
     let check = between(&page, "```python\n", "```");
@@ -62,7 +62,7 @@ async fn a_new_pool_leases_no_worker_id_of_old_processes_and_the_check_fits_each
     let cluster = Cluster::of(1).start_all().await;
     let node = cluster.serve(1, &[]).await;
     let environment = [("STINT_SERVER", node.base.as_str()), ("STINT_KEY", node.key.as_str())];
-    shell(&commands("ids/worker-leases.md", "beside old processes"), cluster.dir.path(), &environment).await;
+    shell(&commands("ids/snowflake.md", "beside old processes"), cluster.dir.path(), &environment).await;
     let take = async || node.client().post(WORKERS, &json!({ "pool": "billing" })).await;
     let mut leases = Vec::new();
     for _ in 0..24 {
@@ -79,7 +79,7 @@ async fn a_new_pool_leases_no_worker_id_of_old_processes_and_the_check_fits_each
         assert_eq!(accepted(&cluster, library, &leases[0], ids).await, [false, true, false], "{library}");
     }
 
-    let widen = format!("stint pools set {}", between(&page("worker-leases.md"), "run `stint pools set ", "`"));
+    let widen = format!("stint pools set {}", between(&page("snowflake.md"), "run `stint pools set ", "`"));
     shell(&widen, cluster.dir.path(), &environment).await;
     assert!(number(&take().await.json(), "worker") < 8);
 }
