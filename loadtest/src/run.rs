@@ -82,6 +82,8 @@ pub(crate) struct Run {
     pub(crate) connections: Mutex<Vec<UserConnections>>,
     /// Lets all users begin at the same time.
     pub(crate) start: Barrier,
+    /// Lets all users of a schedule end at the same time.
+    pub(crate) end: Barrier,
     /// Limits the concurrent bulk requests to each target.
     pub(crate) bulk_slots: Vec<Semaphore>,
     pub(crate) times: Mutex<Times>,
@@ -100,6 +102,7 @@ impl Run {
         let Plan { options, targets, .. } = &plan;
         let duration = (plan.scenario != ScenarioName::Urls).then_some(options.duration);
         let late = options.p95.max(options.p99).map_or(LATE, |limit| limit.max(LATE));
+        let users = usize::try_from(options.users).unwrap_or(usize::MAX);
         Self {
             pacer: Pacer::new(pace, duration, targets.len(), plan.interruption.clone()),
             records,
@@ -108,7 +111,8 @@ impl Run {
             next_line: AtomicUsize::new(0),
             aliases: Mutex::new(AliasRequests::new(options.users.min(MAX_REQUESTS_PER_ALIAS).into())),
             connections: Mutex::default(),
-            start: Barrier::new(usize::try_from(options.users).unwrap_or(usize::MAX)),
+            start: Barrier::new(users),
+            end: Barrier::new(users),
             bulk_slots: targets.iter().map(|_| Semaphore::new(BULK_AT_A_TIME)).collect(),
             times: Mutex::new(Times::new(options.duration, targets.len(), late)),
             failures: Mutex::default(),

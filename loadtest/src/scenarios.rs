@@ -44,6 +44,7 @@ async fn repeat(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
         Ok(()) => Ok(()),
         Err(Halt::Failed(error)) => Err(error),
         Err(Halt::Over) => {
+            user::wait_for_the_others(&run, user).await;
             tokio::time::sleep(IDLE).await;
             Ok(())
         }
@@ -54,6 +55,7 @@ async fn repeat(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
 async fn finish(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     if run.pacer.scheduled().is_some() {
         while !matches!(step(&run, user).await, Err(Halt::Over)) {}
+        user::wait_for_the_others(&run, user).await;
     }
     Ok(())
 }

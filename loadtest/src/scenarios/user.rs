@@ -12,6 +12,7 @@ use crate::connections::UserConnections;
 use crate::pace::Slot;
 use crate::resp::Connection;
 use crate::run::Run;
+use crate::wire::TIMEOUT;
 
 /// How long users wait before their first request. goose resets its metrics after the last user has started, and would
 /// omit earlier requests from its report.
@@ -38,7 +39,7 @@ pub(super) struct Session {
     pub(super) slot: Option<Slot>,
     /// The last URL that this user shortened.
     pub(super) last_url: Option<String>,
-    /// Whether this user has run out of lines in the scenario `urls`.
+    /// Whether this user has run out of slots, or of lines in the scenario `urls`.
     pub(super) finished: bool,
     pub(super) connection: Connection,
 }
@@ -72,6 +73,18 @@ pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionRes
     tokio::time::sleep(SETTLE).await;
     run.begin();
     Ok(())
+}
+
+/// On a schedule, lets a user that has no slot left wait until all users have their last answer.
+///
+/// With thousands of users, most run out of slots long before the end. If they kept polling, or closed their connections,
+/// they would delay the requests that are still being timed, and healthy servers would miss `--p99`.
+pub(super) async fn wait_for_the_others(run: &Run, user: &mut GooseUser) {
+    let Some(scheduled) = run.pacer.scheduled() else { return };
+    if !std::mem::replace(&mut session(user).finished, true) {
+        let latest = run.pacer.began() + scheduled + TIMEOUT;
+        run.plan.interruption.cancels(tokio::time::timeout_at(latest, run.end.wait())).await;
+    }
 }
 
 /// The session of a user that has started.
