@@ -98,9 +98,17 @@ pub(super) fn disturbance(it: &Disturbance, targets: &[&str], began: Timestamp, 
         clock(began, it.from),
         number(endings.disturbed()),
         if endings.disturbed() == 1 { "" } else { "s" },
-        targets.join(" and "),
+        list(targets),
         time(it.longest)
     )
+}
+
+/// A list such as "a, b and c".
+fn list(names: &[&str]) -> String {
+    match names {
+        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
 }
 
 /// The time of day at `offset` after the start.
