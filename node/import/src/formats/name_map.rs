@@ -4,6 +4,7 @@
 use serde::de::DeserializeOwned;
 use serde_json::{Deserializer, Value};
 
+use crate::address::begins_with_file;
 use crate::field::{Field, has_part, plain};
 
 /// How many entries are sampled to decide whether an object maps names to targets.
@@ -16,23 +17,33 @@ fn take<T: DeserializeOwned>(text: &str, separator: char) -> Option<(T, &str)> {
     Some((value, text[values.byte_offset()..].trim_start().trim_start_matches(separator)))
 }
 
+/// Whether a value is a URL or a path.
+fn is_address(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.contains("://") || text.starts_with('/') || begins_with_file(text))
+}
+
+/// Whether a value is a target, or an object with one, such as `{"to": "/menu"}`.
+fn has_target(value: &Value) -> bool {
+    let is_target = |(name, value): (&String, &Value)| {
+        is_address(value) && (plain(name) == "to" || Field::named(name) == Some(Field::Url))
+    };
+    is_address(value) || value.as_object().is_some_and(|link| link.iter().any(is_target))
+}
+
 /// Whether an object maps names to targets, instead of being one link. `fields` is the text after its `{`.
 pub(super) fn is_map(fields: &[u8]) -> bool {
-    let is_url = |value: &Value| value.as_str().is_some_and(|text| text.contains("://"));
     let text = String::from_utf8_lossy(fields);
-    let (mut rest, mut entries, mut urls, mut paths, mut headings) = (&*text, 0, 0, 0, 0);
+    let (mut rest, mut entries, mut targets, mut headings) = (&*text, 0, 0, 0);
     while entries < SAMPLE
         && let Some((key, after)) = take::<String>(rest, ':')
         && let Some((value, after)) = take::<Value>(after, ',')
     {
-        let is_target = |(name, value): (&String, &Value)| is_url(value) && Field::named(name) == Some(Field::Url);
-        urls += usize::from(is_url(&value) || value.as_object().is_some_and(|link| link.iter().any(is_target)));
-        paths += usize::from(value.as_str().is_some_and(|text| text.starts_with('/') && !text.contains("://")));
+        targets += usize::from(has_target(&value));
         let is_heading = matches!(Field::named(&key), Some(Field::Url | Field::ShortUrl | Field::Alias));
         headings += usize::from(is_heading || has_part(&plain(&key), "url href") || key == "from" || key == "to");
         (rest, entries) = (after, entries + 1);
     }
-    urls > 0 && (urls + paths) * 3 > entries * 2 && headings * 3 < entries
+    targets * 3 > entries * 2 && headings * 3 < entries
 }
 
 /// Converts the JSON texts of a map's key and value to the JSON object of a link.

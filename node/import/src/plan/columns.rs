@@ -76,6 +76,10 @@ impl Assignment {
         if !self.has(Field::Url) && self.has_column("from") && self.give("to", Field::Url) {
             self.give("from", Field::ShortUrl);
         }
+        // The key of a map in JSON becomes `custom_alias`, and its value can be `{"to": "/menu"}`.
+        if !self.has(Field::Url) && self.has_column("customalias") {
+            self.give("to", Field::Url);
+        }
         let has_names = self.fields.iter().flatten().any(|field| field.is_name());
         if !has_names && ["target", "destination", "dest"].iter().any(|name| self.has_column(name)) {
             self.give("source", Field::Alias);

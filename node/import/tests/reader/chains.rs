@@ -63,7 +63,8 @@ fn the_query_of_a_row_replaces_parameters_of_the_final_target() {
 
 #[test]
 fn circles_and_ways_around_protection_are_refused() {
-    let links = rows("a,/b\nb,/a\nc,/a\nd,/d\nend,END,,1\ne,/end?x=1\nf,/end,sesame\n", &with_domains(None));
+    let links =
+        rows("a,/b\nb,/a\nc,/a\nd,https://sho.rt/d\nend,END,,1\ne,/end?x=1\nf,/end,sesame\n", &with_domains(None));
     links[..4].iter().for_each(|link| assert_has(link, &["column \"url\"", "circle"]));
     links[5..].iter().for_each(|link| assert_has(link, &["would lack that link's protection"]));
 }

@@ -56,6 +56,35 @@ fn a_map_in_json_gives_a_link_for_each_name() {
 }
 
 #[test]
+fn a_map_of_paths_needs_a_site() {
+    let on_site = Options { site: "https://example.net".parse().ok(), ..options() };
+    let values: [fn(&str) -> Value; 4] = [
+        |name| json!(format!("/{name}")),
+        |name| json!({ "to": format!("/{name}") }),
+        |name| json!({ "url": format!("/{name}") }),
+        |name| json!({ "to": format!("/{name}"), "kind": "page" }),
+    ];
+    for count in [1, 3, 40] {
+        let names: Vec<_> = (0..count).map(|at| format!("n{at:02}")).collect();
+        for value in values {
+            let map: Value = names.iter().map(|name| (name, value(name))).collect();
+            for file in [map.to_string(), format!("{map:#}")] {
+                let expected: Vec<_> = names.iter().map(|name| link(name)).collect();
+                assert_eq!(read_with(&file, &on_site).unwrap(), expected, "{file}");
+                let refusals = read(&file);
+                assert_eq!(refusals.len(), count, "{file}");
+                assert_has(&refusals[0], &["--site"]);
+            }
+        }
+    }
+    assert_eq!(read(r#"{"a": {"to": "https://example.net/a"}}"#), [link("a")]);
+    for one in [r#"{"alias": "a", "url": "/a"}"#, r#"{"from": "/a", "to": "/a"}"#] {
+        assert_eq!(read_with(format!("[{one}]"), &on_site).unwrap(), [link("a")], "{one}");
+        assert_eq!(read_with(one.replace(", ", ",\n"), &on_site).unwrap(), [link("a")], "{one}");
+    }
+}
+
+#[test]
 fn yaml_is_named() {
     for file in ["a: https://example.net/a\n", "links:\n  - name: a\n    url: \"https://example.net/a\"\n"] {
         assert_has(stop(file), &["is YAML", "JSON"]);

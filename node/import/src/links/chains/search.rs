@@ -147,7 +147,10 @@ impl Search {
         let links = if found.is_empty() { HashMap::new() } else { links_at(&found, open()?, budget)? };
         let complete = |(address, pointer): (Address, Pointer)| {
             // A row from `http://a.example/x` to `https://a.example/x` seems to redirect to itself, but isn't a loop.
-            let to = links.get(&address).filter(|to| pointer.is_internal || to.line != pointer.own.line).cloned();
+            // Nor is one from `menu` to the path `/menu`, which can only mean the page of that name on `--site`.
+            let is_path = pointer.own.request.text("url").and_then(path_in).is_some();
+            let may_be_loop = pointer.is_internal && !is_path;
+            let to = links.get(&address).filter(|to| may_be_loop || to.line != pointer.own.line).cloned();
             (pointer.own.line, Pointer { to, ..pointer })
         };
         Ok(found.into_iter().map(complete).collect())
