@@ -20,6 +20,7 @@ mod preview;
 mod reader;
 mod row;
 mod summary;
+mod table_rows;
 mod update;
 
 pub use answer::{Answer, Change, Rejection};

@@ -9,6 +9,7 @@ pub(crate) mod headings;
 pub(crate) mod mapped;
 mod misfits;
 pub(crate) mod products;
+mod stray_headings;
 pub(crate) mod survey;
 mod targets;
 

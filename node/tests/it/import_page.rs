@@ -240,3 +240,19 @@ async fn a_row_that_the_server_refuses_leaves_its_name_to_the_next_row() {
     says(&person.confirm(&preview, &[]).await, 200, "Imported 1 link");
     assert_eq!(person.client.location("same").await, "https://example.com/ok");
 }
+
+#[tokio::test]
+async fn a_heading_above_the_header_row_is_suggested_for_its_column() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let file = ",,Password\nslug,url,Staff\n# Ours\ndesk,https://example.com/desk,open-sesame\n";
+    let unclear = person.submit(&[("file", file)]).await;
+    for text in ["“Password” seems to be its heading", "suggested: check it", "<option value=\"password\" selected>"]
+    {
+        says(&unclear, 200, text);
+    }
+    let choices = [("column", "Staff"), ("becomes", "password")];
+    let preview = person.submit(&[&[("file", file)], &choices[..]].concat()).await;
+    says(&preview, 200, "needs a password");
+    says(&person.confirm(&preview, &choices).await, 200, "A comment is skipped: line 3");
+}

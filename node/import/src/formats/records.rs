@@ -42,6 +42,12 @@ pub(crate) enum Content<'a, Columns = Header> {
         cells: Vec<Cow<'a, str>>,
         loses_wildcard: bool,
     },
+    /// A row that doesn't fit its table. It can still be a comment, or have headings.
+    Malformed {
+        columns: &'a Arc<Columns>,
+        cells: Vec<Cow<'a, str>>,
+        refusal: Refusal,
+    },
     /// The text of a JSON object.
     Object(&'a str, Format),
     Url(&'a str),
@@ -107,6 +113,13 @@ impl Records {
     /// The header of a table. JSON and SQL show their columns only with their records.
     pub(crate) const fn header(&self) -> Option<&Arc<Header>> {
         if let Source::Lines(_, Shape::Table(table, _)) = &self.source { Some(&table.header) } else { None }
+    }
+
+    /// The number and the cells of each line above a table's header row.
+    pub(crate) fn above_header(&self) -> Vec<(u64, Vec<Cow<'static, str>>)> {
+        let Source::Lines(_, Shape::Table(table, _)) = &self.source else { return Vec::new() };
+        let cells = |row| table.split(row).iter().map(|cell| cell.replace(xlsx::LINE_BREAK, " ").into()).collect();
+        table.above.iter().map(|(line, row)| (*line, cells(row))).collect()
     }
 
     pub(crate) const fn is_workbook(&self) -> bool {
@@ -266,9 +279,10 @@ fn read_line<'a>(shape: &'a mut Shape, number: u64, text: &'a str) -> Result<Con
         }
         Shape::Urls { .. } => Ok(Content::Url(text)),
         Shape::Ndjson => Ok(Content::Object(text, Format::Ndjson)),
-        Shape::Table(table, _) => Ok(match table.read(text)? {
-            Some(cells) => Content::Cells { columns: &table.header, cells, loses_wildcard: false },
-            None => Content::Nothing,
+        Shape::Table(table, _) => Ok(match table.read(text) {
+            Ok(Some(cells)) => Content::Cells { columns: &table.header, cells, loses_wildcard: false },
+            Ok(None) => Content::Nothing,
+            Err(refusal) => Content::Malformed { columns: &table.header, cells: table.split(text), refusal },
         }),
     }
 }

@@ -63,10 +63,11 @@ impl Shape {
             if (!has_urls || sample.len() <= TITLE_LINES)
                 && Table::named_by(&text, &named, settings)
                     .is_some_and(|(_, recognised)| !has_urls || recognised.imported_columns > 1)
-                && let Some((table, _)) = Table::named_by(&text, &settings.columns, settings)
+                && let Some((mut table, _)) = Table::named_by(&text, &settings.columns, settings)
                 && !is_title(&text, lines, settings)?
             {
                 let has_title = sample.iter().any(|(_, text)| text.contains(char::is_alphanumeric) && !is_hint(text));
+                table.above = sample.into_iter().map(|(line, text)| (line.number, text)).collect();
                 return Ok(Self::Table(table, has_title.then_some(line.number)));
             }
             // If the first line of a stream is enough, this doesn't wait for more.
@@ -90,11 +91,14 @@ impl Shape {
         let rows: Vec<Sampled<'_>> = rows.map(|(line, text)| (line.number, &**text)).collect();
         let found = found.or_else(|| with_numbered_target(&rows, &numbered, settings));
         let mut shape = found.map_or_else(|| without_names(&rows, is_table, &numbered, settings), Ok);
-        if let Ok(Self::Table(_, below_title)) = &mut shape
+        if let Ok(Self::Table(table, below_title)) = &mut shape
             && let Some(header) = *below_title
         {
-            let has_title = sample.iter().any(|(line, _)| line.number < header);
-            *below_title = has_title.then_some(header);
+            let above = sample.iter().filter(|(line, _)| line.number < header);
+            table.above = above.map(|(line, text)| (line.number, text.clone())).collect();
+            if table.above.is_empty() {
+                *below_title = None;
+            }
             sample.retain(|(line, _)| line.number > header);
         }
         lines.put_back(sample.into_iter().map(|(line, _)| line));
@@ -216,6 +220,7 @@ fn with_numbered_target(rows: &[Sampled<'_>], numbered: &[(String, Field)], sett
             delimiter,
             header: Header::new(&headings, &settings.columns),
             guessed_header: header.map(|(_, row)| quote(&row.replace('\t', ", "))),
+            above: Vec::new(),
         },
         header.map(|(line, _)| *line),
     ))
@@ -260,7 +265,7 @@ fn without_names(
     // The input counts as a table with one column only if no delimiter splits its lines.
     let is_row = |grid: &&Grid<'_>| grid.width() > 1 || is_table && regular.len() == DELIMITERS.len();
     let widest = regular.iter().max_by_key(|grid| grid.width()).filter(is_row);
-    let refusal = match widest.map(Grid::table) {
+    let refusal = match widest.map(|grid| grid.table(numbered)) {
         Some(Some(table)) if is_table => return Ok(Shape::Table(table, None)),
         None if !is_table => return Ok(Shape::Urls { named: false }),
         _ if is_table => Refusal::invalid(Hint::NumberColumns.after(
@@ -341,14 +346,15 @@ impl<'a> Grid<'a> {
     }
 
     /// The table, if its cells show what the columns are: a target alone, or with a code or a short URL.
-    fn table(&self) -> Option<Table> {
+    /// The user's `numbered` choices apply to the columns that are empty so far.
+    fn table(&self, numbered: &[(String, Field)]) -> Option<Table> {
         use Field::{Alias, ShortUrl, Url};
         let found = |column: usize| Some(((column + 1).to_string(), self.column(column)?));
         let choices: Vec<_> = (0..self.width()).filter_map(found).collect();
         let is_known =
             matches!(choices[..], [(_, Url)] | [(_, Url), (_, Alias | ShortUrl)] | [(_, Alias | ShortUrl), (_, Url)]);
-        let header = Header::new(&vec![""; self.width()], &choices);
-        is_known.then_some(Table { delimiter: self.delimiter, header, guessed_header: None })
+        let header = Header::new(&vec![""; self.width()], &[numbered, &choices].concat());
+        is_known.then_some(Table { delimiter: self.delimiter, header, guessed_header: None, above: Vec::new() })
     }
 
     /// What a column contains, judged by its cells; `None` if it is empty.

@@ -24,6 +24,8 @@ pub(super) struct Table {
     pub(super) header: Arc<Header>,
     /// The header row, if it may as well have been a link without a target.
     pub(super) guessed_header: Option<String>,
+    /// The lines above the header row, with their numbers. They aren't imported.
+    pub(super) above: Vec<(u64, String)>,
 }
 
 impl Table {
@@ -35,7 +37,7 @@ impl Table {
         let read = |delimiter| {
             let header = Header::new(&cells(line, delimiter), choices);
             let recognised = (settings.recognise)(&header.names, choices);
-            (Self { delimiter, header, guessed_header: None }, recognised)
+            (Self { delimiter, header, guessed_header: None, above: Vec::new() }, recognised)
         };
         let is_header = |it: &Recognised| it.has_targets || it.has_names && !settings.needs_targets;
         let tables = DELIMITERS.into_iter().rev().map(read).filter(|(_, recognised)| is_header(recognised));
@@ -120,12 +122,25 @@ impl Table {
         quoted
     }
 
+    /// Splits a row into cells. Where spaces separate them, the mark of a comment is no cell of its own.
+    pub(super) fn split<'a>(&self, row: &'a str) -> Vec<Cow<'a, str>> {
+        let row = row.trim_start_matches('\u{feff}');
+        if self.delimiter == b' '
+            && let Some(comment) = row.strip_prefix("# ")
+        {
+            let mut cells = cells(comment, self.delimiter);
+            cells[0].to_mut().insert_str(0, "# ");
+            return cells;
+        }
+        cells(row, self.delimiter)
+    }
+
     /// The cells of a row. `None` if it repeats the header row, as in files that were joined.
     pub(super) fn read<'a>(&self, row: &'a str) -> Result<Option<Vec<Cow<'a, str>>>, Refusal> {
         if self.goes_on(false, row.as_bytes()) {
             return Err(Refusal::invalid("a quote is never closed"));
         }
-        let (cells, columns) = (cells(row.trim_start_matches('\u{feff}'), self.delimiter), &self.header.names);
+        let (cells, columns) = (self.split(row), &self.header.names);
         if cells.iter().skip(columns.len()).any(|cell| !cell.trim().is_empty()) {
             return Err(Refusal::invalid(format!(
                 "the row has {} cells for {} columns; put cells that contain a separator in quotes",

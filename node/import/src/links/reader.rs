@@ -14,6 +14,7 @@ use super::objects::Objects;
 use super::options::Options;
 use super::row::Row;
 use super::summary::Layout;
+use super::table_rows::{TableRows, comment, has_comment_mark};
 use crate::address::begins_with_file;
 use crate::hint::Hint;
 use crate::plan::mapped::MappedRecords;
@@ -24,6 +25,7 @@ use crate::refusal::{ReadError, Refusal, Stop};
 pub struct Reader {
     input: MappedRecords,
     objects: Objects,
+    table_rows: TableRows,
     has_failed: bool,
     unit: &'static str,
     /// In an update, the names of the rows so far.
@@ -39,8 +41,12 @@ impl Reader {
     pub fn open(input: impl Read + Send + 'static, options: &Options) -> Result<Self, ReadError> {
         let mut objects = Objects::new(options);
         let mut input = MappedRecords::open(input, &options.for_format())?;
+        let above_header = input.records.above_header();
         if let Some(mapping) = input.table_mapping() {
             objects.converter.survey.use_columns(mapping);
+            for (line, cells) in &above_header {
+                objects.converter.survey.collect_headings(*line, mapping, cells);
+            }
         }
         Ok(Self {
             unit: input.records.describe().unit,
@@ -48,6 +54,7 @@ impl Reader {
             domains: Arc::new(options.domains.clone()),
             input,
             objects,
+            table_rows: TableRows::new(options),
             has_failed: false,
         })
     }
@@ -87,14 +94,24 @@ impl Reader {
     }
 
     fn read(&mut self) -> Result<Option<Row>, ReadError> {
-        let (is_workbook, objects) = (self.input.records.is_workbook(), &mut self.objects);
-        self.input.next(|Position { number, end, size }, content| {
+        let Self { input, objects, table_rows, .. } = self;
+        let is_table = input.records.header().is_some();
+        let is_workbook = input.records.is_workbook();
+        input.next(|Position { number, end, size }, content| {
             let row = match content {
                 Ok(Content::Cells { columns, cells, loses_wildcard }) => {
-                    let mut row = objects.converter.row(number, columns, &cells);
+                    let mut row = if is_table {
+                        table_rows.row(&mut objects.converter, number, columns, &cells)
+                    } else {
+                        objects.converter.row(number, columns, &cells)
+                    };
                     row.notes.extend(loses_wildcard.then_some(Note::Wildcard));
                     if is_workbook { explain_hyperlink(row) } else { row }
                 }
+                Ok(Content::Malformed { columns, cells, refusal }) => {
+                    table_rows.malformed(&mut objects.converter, number, columns, &cells, refusal)
+                }
+                Ok(Content::Object(text, _)) if has_comment_mark(text) && !text.contains("://") => comment(),
                 Ok(Content::Object(text, format)) => objects.read(number, text, format),
                 Ok(Content::Url(url)) => objects.of_url(url),
                 Ok(Content::Nothing) => Row::new(Ok(None)),

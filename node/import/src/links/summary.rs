@@ -10,7 +10,6 @@ use super::effect::{Effect, EffectKind};
 use super::notes::Note;
 use super::outcome::{Made, Outcome};
 use super::row::Row;
-use crate::field::by_number;
 use crate::field::{Field, plain};
 use crate::hint::{Hint, Message, Wording};
 use crate::plan::Format;
@@ -111,8 +110,7 @@ pub struct LinkCounts {
 impl Layout {
     /// Whether a choice for this heading would apply to a column.
     pub fn has_column(&self, heading: &str) -> bool {
-        by_number(heading, &self.columns).is_some()
-            || self.columns.iter().any(|column| plain(&column.name) == plain(heading))
+        self.columns.iter().any(|column| heading.parse() == Ok(column.number) || plain(&column.name) == plain(heading))
     }
 
     /// The warning that the links get no names from the input, although an ignored column may have them.
@@ -132,8 +130,8 @@ impl Layout {
         let columns =
             self.columns.iter().filter(|column| column.name != "has_options" || column.field != Field::Ignore);
         let width = columns.clone().map(|column| column.name.chars().count()).max().unwrap_or(0).min(MAX_WIDTH);
-        let line = |PlannedColumn { name, field, samples }: &PlannedColumn| {
-            let field = format!("{field}{}", if suggested.iter().any(|(it, _)| it == name) { "?" } else { "" });
+        let line = |column @ PlannedColumn { name, field, samples, .. }: &PlannedColumn| {
+            let field = format!("{field}{}", if column.is_among(suggested) { "?" } else { "" });
             let shown = (1..=samples.len())
                 .rev()
                 .map(|count| samples[..count].join(" | "))
@@ -350,6 +348,9 @@ impl fmt::Display for Summary {
         }
         if *incomplete > 0 {
             write!(f, ", {incomplete} with a link that lacks a name")?;
+        }
+        if let Some((comments, _)) = self.notes.get(&Note::Comment) {
+            write!(f, ", {comments} {} skipped", if *comments == 1 { "comment" } else { "comments" })?;
         }
         Ok(())
     }

@@ -97,10 +97,11 @@ enum Kind {
 }
 
 /// Whether the cell restricts access to its link. `sign` says which values do so in this column, such as a future date.
-fn protects(sign: Sign, cell: &str, today: &Today) -> bool {
+pub(super) fn protects(sign: Sign, cell: &str, today: &Today) -> bool {
     match sign {
         Sign::Anything => flag(cell) != Some(false) && !is_never(cell),
         Sign::AnythingButYes => flag(cell) != Some(true),
+        Sign::Status => flag(cell) != Some(true) && !is_any(cell, &WORKING),
         Sign::Yes => flag(cell) == Some(true),
         Sign::Number => !matches!(count(cell, None), Ok(0) | Err(Unclear::Unreadable)),
         Sign::Date | Sign::FutureDate => match today.dates.clone().read(cell) {

@@ -35,6 +35,8 @@ pub(crate) enum Sign {
     /// Any value except "no" and "never".
     Anything,
     AnythingButYes,
+    /// Any status except those of a working link.
+    Status,
     Yes,
     Number,
     Date,
@@ -50,6 +52,21 @@ pub(crate) fn words(heading: &str) -> Vec<String> {
         after_small = character.is_lowercase();
     }
     spaced.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+/// Like [`protection`], but also for the headings that are clear enough to be imported from a header row.
+pub(crate) fn any_protection(heading: &str) -> Option<(Sign, &'static [Field])> {
+    Some(match Field::named(heading) {
+        Some(Field::Password) => (Sign::Anything, &[Field::Password]),
+        Some(Field::ValidFrom) => (Sign::Anything, &[Field::ValidFrom]),
+        Some(Field::ExpiresAt) => (Sign::Anything, &[Field::ExpiresAt]),
+        Some(Field::MaxVisits) => (Sign::Anything, &[Field::MaxVisits]),
+        Some(Field::Disabled) => (Sign::Anything, &[Field::Disabled]),
+        Some(Field::Enabled) => (Sign::AnythingButYes, &[Field::Enabled]),
+        Some(Field::Status) => (Sign::Status, &[Field::Status]),
+        Some(Field::HasOptions) => (Sign::Yes, &[Field::HasOptions]),
+        _ => return protection(heading),
+    })
 }
 
 /// If the heading suggests an access restriction, such as an expiry: which cell values confirm that, and which link

@@ -52,6 +52,9 @@ impl MappedRecords {
                 Content::Cells { columns, cells, loses_wildcard } => {
                     Content::Cells { columns: self.last.map(columns), cells, loses_wildcard }
                 }
+                Content::Malformed { columns, cells, refusal } => {
+                    Content::Malformed { columns: self.last.map(columns), cells, refusal }
+                }
                 Content::Object(text, format) => Content::Object(text, format),
                 Content::Url(url) => Content::Url(url),
                 Content::Nothing => Content::Nothing,

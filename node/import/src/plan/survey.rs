@@ -12,6 +12,7 @@ use super::extra_names::ExtraNames;
 use super::headings::protection;
 use super::misfits::Misfit;
 use super::products::Product;
+use super::stray_headings::StrayHeadings;
 use super::targets::{IsOwn, Targets, adds_campaign};
 use crate::field::{Field, has_part, plain};
 use crate::refusal::Refusal;
@@ -21,15 +22,26 @@ const MAX_COLUMNS: usize = 500;
 /// How many different cells of a column are shown, and how many characters of each.
 const SAMPLES: usize = 3;
 const SAMPLE_LENGTH: usize = 40;
+/// What is shown in place of a possible secret.
+const HIDDEN: &str = "(hidden)";
 
 /// A column in the plan of an import.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedColumn {
     /// The heading, or the column's number if it has no heading.
     pub name: String,
+    /// The position in its row, counted from 1.
+    pub number: usize,
     pub field: Field,
     /// The column's first distinct cells, truncated. Possible secrets are masked.
     pub samples: Vec<String>,
+}
+
+impl PlannedColumn {
+    /// Whether one of these choices is for this column, by its heading or its number.
+    pub fn is_among(&self, choices: &[(String, Field)]) -> bool {
+        choices.iter().any(|(chosen, _)| *chosen == self.name || chosen.parse() == Ok(self.number))
+    }
 }
 
 #[derive(Debug)]
@@ -37,6 +49,7 @@ pub(crate) struct Survey {
     is_update: bool,
     today: Today,
     targets: Targets,
+    stray_headings: StrayHeadings,
     /// The first [`Mapping::rivalry`].
     rivalry: Option<Refusal>,
     pub(crate) extra_names: ExtraNames,
@@ -48,6 +61,8 @@ pub(crate) struct Survey {
 
 #[derive(Debug)]
 struct Seen {
+    /// The index of the column in the first row that had it.
+    at: usize,
     field: Field,
     samples: Vec<String>,
     is_secret: bool,
@@ -56,11 +71,12 @@ struct Seen {
 }
 
 impl Seen {
-    fn new(column: &Column, is_decided: bool, misfit: Option<Misfit>) -> Self {
+    fn new(at: usize, column: &Column, is_decided: bool, misfit: Option<Misfit>) -> Self {
         let is_secret = matches!(column.field, Field::Password | Field::SecretKey)
             || protection(&column.name).is_some_and(|(_, fields)| fields.contains(&Field::Password))
             || has_part(&plain(&column.name), "token apikey");
         Self {
+            at,
             field: column.field,
             samples: Vec::new(),
             is_secret,
@@ -74,7 +90,7 @@ impl Seen {
             return;
         }
         let sample: Cow<'_, str> = match cell.char_indices().nth(SAMPLE_LENGTH) {
-            _ if self.is_secret => "(hidden)".into(),
+            _ if self.is_secret => HIDDEN.into(),
             Some((end, _)) => format!("{}…", &cell[..end]).into(),
             None => cell.into(),
         };
@@ -90,6 +106,7 @@ impl Survey {
             is_update,
             today,
             targets: Targets::default(),
+            stray_headings: StrayHeadings::default(),
             rivalry: None,
             extra_names: ExtraNames::default(),
             product: None,
@@ -105,8 +122,13 @@ impl Survey {
         shown
             .map(|((name, _), seen)| PlannedColumn {
                 name: name.clone(),
+                number: seen.at + 1,
                 field: seen.field,
-                samples: seen.samples.clone(),
+                samples: if self.stray_headings.is_secret(seen.at) && !seen.samples.is_empty() {
+                    vec![HIDDEN.to_owned()]
+                } else {
+                    seen.samples.clone()
+                },
             })
             .collect()
     }
@@ -120,9 +142,27 @@ impl Survey {
         };
         let of_targets = self.targets.verdict(self.is_update);
         let is_asked = |name: &String| of_targets.as_ref().is_some_and(|(_, it)| it.column.as_ref() == Some(name));
-        let others = self.columns.iter().filter(|((name, _), _)| !is_asked(name));
+        let mut strays = Vec::new();
+        if let Some((mapping, _)) = &self.current {
+            strays = self.stray_headings.verdicts(mapping);
+            strays.retain(|(at, ..)| !is_asked(&mapping.columns[*at].name));
+        }
+        // A column gets one question. Otherwise, passwords that look like codes could be suggested as names.
+        let has_stray = |seen: &Seen| strays.iter().any(|(at, ..)| *at == seen.at);
+        let others = self.columns.iter().filter(|((name, _), seen)| !is_asked(name) && !has_stray(seen));
         let first = of_targets.iter().cloned().chain(self.rivalry.clone().map(|refusal| (1, refusal)));
-        first.chain(others.filter_map(|((name, _), seen)| verdict(name, seen))).collect()
+        let of_strays = strays.iter().map(|(_, line, refusal)| (*line, refusal.clone()));
+        first.chain(of_strays).chain(others.filter_map(|((name, _), seen)| verdict(name, seen))).collect()
+    }
+
+    /// Looks for headings of protection in a row above a table's first link.
+    pub(crate) fn collect_headings(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>]) {
+        self.stray_headings.collect(line, mapping, cells);
+    }
+
+    /// Checks whether a link's row has values under the [collected](Self::collect_headings) headings.
+    pub(crate) fn examine_below_headings(&mut self, cells: &[Cow<'_, str>]) {
+        self.stray_headings.examine(cells, &self.today);
     }
 
     /// Sets the mapping for the following rows, and starts tracking its new columns.
@@ -132,17 +172,18 @@ impl Survey {
         }
         self.product = self.product.or(mapping.product);
         self.rivalry = self.rivalry.take().or_else(|| mapping.rivalry(self.is_update));
-        let place = |(column @ Column { name, field, is_chosen, .. }, is_decided): (&Column, &bool)| {
+        let place = |(at, (column, is_decided)): (usize, (&Column, &bool))| {
+            let Column { name, field, is_chosen, .. } = column;
             let key = (name.clone(), *field as u8);
             if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
                 let misfit = Misfit::watch(column, mapping).filter(|_| !is_chosen);
-                let seen = Seen::new(column, *is_decided, misfit);
+                let seen = Seen::new(at, column, *is_decided, misfit);
                 self.columns.insert(key.clone(), seen);
             }
             self.columns.get_index_of(&key)
         };
-        self.current =
-            Some((Arc::clone(mapping), mapping.columns.iter().zip(&mapping.is_decided).map(place).collect()));
+        let places = mapping.columns.iter().zip(&mapping.is_decided).enumerate().map(place).collect();
+        self.current = Some((Arc::clone(mapping), places));
     }
 
     /// Adds a row's cells to the samples and checks of their columns. `names` has the link's names,

@@ -8,6 +8,7 @@ mod databases;
 mod domains;
 mod files;
 mod lists;
+mod notes;
 mod plans;
 mod products;
 mod tables;

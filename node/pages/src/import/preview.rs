@@ -131,7 +131,7 @@ impl Found {
             shown: shown(&column.name),
             field: column.field,
             is_chosen: chosen.contains(&column.name),
-            is_suggested: suggested.iter().any(|(name, _)| *name == column.name),
+            is_suggested: column.is_among(suggested),
             samples: column.samples.iter().map(|cell| shown(cell)).collect(),
         });
         let mut notes = notes(&summary, layout);

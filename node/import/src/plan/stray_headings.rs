@@ -1,0 +1,92 @@
+//! Finds headings of protection, such as `Password`, in the rows above a table's first link.
+//!
+//! Which row is the header can be a guess. If a title or a note is taken for it, the real header row is skipped or
+//! refused, its column `Password` isn't imported, and the links would be open to all. No guess is right for every file.
+//! So all these rows are checked, whichever of them is the header, and a wrong guess only costs the user a question.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use super::cells::is_placeholder;
+use super::columns::Mapping;
+use super::doubts::{Today, protects};
+use super::headings::{Sign, any_protection, words};
+use crate::field::Field;
+use crate::refusal::{Refusal, Remedy, quote};
+
+/// The most words of a heading that stands alone at the beginning of its row. A longer text there is a title.
+const MAX_LONE_WORDS: usize = 2;
+/// How many columns are asked about at once.
+const MAX_QUESTIONS: usize = 50;
+
+/// The headings so far, by the index of their column. A column has at most one for each [`Sign`].
+#[derive(Debug, Default)]
+pub(super) struct StrayHeadings(BTreeMap<usize, Vec<Heading>>);
+
+#[derive(Debug)]
+struct Heading {
+    line: u64,
+    quoted: String,
+    sign: Sign,
+    fields: &'static [Field],
+    /// Whether a link below has a cell that restricts access to it.
+    is_used: bool,
+}
+
+impl StrayHeadings {
+    /// Collects the headings of a row above the first link.
+    pub(super) fn collect(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>]) {
+        let Some((first, others)) = cells.split_first() else { return };
+        let is_lone = others.iter().all(|cell| cell.trim().is_empty());
+        if is_lone && words(first).len() > MAX_LONE_WORDS {
+            return;
+        }
+        // If the user has chosen the targets, a note such as `Link,Notes,Remarks` can pass for the header, and make
+        // passwords into notes.
+        let may_be_misread = mapping.has_chosen_target() && !is_lone;
+        for (at, (column, cell)) in mapping.columns.iter().zip(cells).enumerate() {
+            let text = cell.trim();
+            let is_lost = column.field == Field::Ignore || may_be_misread && column.field.is_text();
+            if is_lost
+                && !text.is_empty()
+                && let Some((sign, fields)) = any_protection(text)
+            {
+                let headings = self.0.entry(at).or_default();
+                if headings.iter().all(|known| known.sign != sign) {
+                    headings.push(Heading { line, quoted: quote(text), sign, fields, is_used: false });
+                }
+            }
+        }
+    }
+
+    /// Checks which of the headings a link's row has a value for.
+    pub(super) fn examine(&mut self, cells: &[Cow<'_, str>], today: &Today) {
+        for (at, headings) in self.0.range_mut(..cells.len()) {
+            let cell = cells[*at].trim();
+            if cell.is_empty() || is_placeholder(cell) {
+                continue;
+            }
+            for heading in headings {
+                heading.is_used = heading.is_used || protects(heading.sign, cell, today);
+            }
+        }
+    }
+
+    /// Whether the column with this index may have passwords.
+    pub(super) fn is_secret(&self, at: usize) -> bool {
+        self.0.get(&at).into_iter().flatten().any(|heading| heading.fields.contains(&Field::Password))
+    }
+
+    /// The questions for the user, each with the index of its column and the row of its heading. They name a column by
+    /// its number, because the supposed header can't be trusted.
+    pub(super) fn verdicts(&self, mapping: &Mapping) -> Vec<(usize, u64, Refusal)> {
+        let ask = |(at, headings): (&usize, &Vec<Heading>)| {
+            let Heading { line, quoted, fields, .. } = headings.iter().find(|heading| heading.is_used)?;
+            let number = (at + 1).to_string();
+            let cause = format!("{quoted} seems to be its heading, and to protect links that would be open to all");
+            Some((*at, *line, Refusal::invalid(cause).in_column(&number).with(Remedy::Column(number, fields))))
+        };
+        let open = self.0.iter().filter(|(at, _)| mapping.columns.get(**at).is_some_and(|column| !column.is_chosen));
+        open.filter_map(ask).take(MAX_QUESTIONS).collect()
+    }
+}
