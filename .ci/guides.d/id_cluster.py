@@ -64,6 +64,10 @@ def ids(network: Network) -> None:
     network["admin"].run("install target/release/stint /usr/local/bin/; base64 -d | tar -xP", stdin=saved)
     backup.follow("unpack the settings")
     restore(network, backup, service, repair=True)
+
+    backup.follow("Repair an ID cluster")
+    highest = max(service.seen)
+    assert min(service.expect_new_ids()) - highest > 10**12, "the repair of running members skipped too few IDs"
     backup.expect_sections_used(*RECOVERY)
 
 
