@@ -119,7 +119,7 @@ fn thresholds(run: &Run, times: &Times, failed: u64, rate: f64) -> Vec<Threshold
         // The numbers of an interrupted step say nothing about the servers.
         Pace::Steady(rate) if limits.finds_capacity && !run.plan.interruption.has_happened() => Some(SecondHalf {
             due: u64::from(rate) * options.duration.as_secs() / 2,
-            correct: times.correct_in_second_half,
+            answered: times.ended_in_second_half,
         }),
         _ => None,
     };
@@ -177,7 +177,9 @@ fn advice(run: &Run, times: &Times, findings: &Findings, thresholds: &[Threshold
                 cpu: findings.cpu,
             };
             let (limit, advice) = evidence.explanation();
-            (limit, advice.into_iter().collect())
+            // If the servers refused too many requests, a faster load test wouldn't have passed either.
+            let too_many_failed = thresholds.iter().any(|it| !it.is_about_speed() && !it.met);
+            (limit.filter(|_| !too_many_failed), advice.into_iter().collect())
         }
         Pace::Cap(rate) if options.p95.or(options.p99).is_some() && findings.scheduled.is_some() && !options.smoke => {
             let note = "with --rate, a server that stalls gets fewer requests, so the percentiles hide the stall";

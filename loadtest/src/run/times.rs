@@ -48,8 +48,8 @@ pub(crate) struct Times {
     pub(crate) overdue: u64,
     /// The time from the start of the load to the end of the last request.
     pub(crate) elapsed: Duration,
-    /// The correct answers that arrived in the second half of the planned time.
-    pub(crate) correct_in_second_half: u64,
+    /// The requests that ended in the second half of the planned time.
+    pub(crate) ended_in_second_half: u64,
     /// When the last correct answer arrived, since the start of the load.
     pub(crate) last_correct: Option<Duration>,
     /// When the last request was due.
@@ -76,7 +76,7 @@ impl Times {
             late,
             overdue: 0,
             elapsed: Duration::ZERO,
-            correct_in_second_half: 0,
+            ended_in_second_half: 0,
             last_correct: None,
             last_due: Duration::ZERO,
             service_sums: vec![Duration::ZERO; targets],
@@ -95,11 +95,11 @@ impl Times {
         tally.record(endings, latency);
         self.service.record(sample.service, 1);
         self.overdue += u64::from(sample.was_overdue);
-        self.elapsed = self.elapsed.max(sample.due + latency);
+        let ended = sample.due + latency;
+        self.elapsed = self.elapsed.max(ended);
+        self.ended_in_second_half += u64::from((self.planned / 2..=self.planned).contains(&ended));
         if sample.is_correct {
-            let answered = sample.due + latency;
-            self.correct_in_second_half += u64::from((self.planned / 2..=self.planned).contains(&answered));
-            self.last_correct = self.last_correct.max(Some(answered));
+            self.last_correct = self.last_correct.max(Some(ended));
             self.service_sums[sample.target] += sample.service;
             let (count, fastest) = self.fastest.entry((sample.target, sample.operation)).or_insert((0, Duration::MAX));
             *count += 1;

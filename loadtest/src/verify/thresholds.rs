@@ -43,7 +43,8 @@ pub(crate) struct Measured {
     pub(crate) second_half: Option<SecondHalf>,
 }
 
-/// The requests that were due in the second half of a run, and the correct answers that arrived in that time.
+/// The requests that were due in the second half of a run, and the answers that arrived in that time. Refusals count
+/// as answers here, because they have a threshold of their own, and say nothing about speed.
 ///
 /// Many users can hide an overload for a while: they keep sending on schedule, and their requests queue up in the
 /// server. All are answered in the end, so none fails or stays unsent. Only the rate of the answers shows the limit. The
@@ -51,21 +52,21 @@ pub(crate) struct Measured {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SecondHalf {
     pub(crate) due: u64,
-    pub(crate) correct: u64,
+    pub(crate) answered: u64,
 }
 
 impl SecondHalf {
     fn compare(self) -> Threshold {
-        let Self { due, correct } = self;
-        let measured = format!("only {} % of the rate was answered in the second half", correct * 100 / due.max(1));
+        let Self { due, answered } = self;
+        let measured = format!("only {} % of the rate was answered in the second half", answered * 100 / due.max(1));
         // One answer is forgiven, because at a low rate, a single one just after the end would be more than 5 %.
-        let met = (correct + 1) * 100 >= due * 95;
+        let met = (answered + 1) * 100 >= due * 95;
         Threshold {
             option: "--steady",
             limit: "at least 95 % of the rate answered in the second half".to_owned(),
             met,
             broken: format!("{measured}, but a rate holds only with 95 % (--steady)"),
-            measured: if met { format!("{} of {} answered", number(correct), number(due)) } else { measured },
+            measured: if met { format!("{} of {} answered", number(answered), number(due)) } else { measured },
         }
     }
 }
@@ -154,7 +155,7 @@ mod tests {
         p95: Duration::from_millis(50),
         p99: Duration::from_millis(90),
         rate: 1_000.0,
-        second_half: Some(SecondHalf { due: 1_000, correct: 949 }),
+        second_half: Some(SecondHalf { due: 1_000, answered: 949 }),
     };
 
     fn broken(thresholds: &Thresholds, measured: &Measured) -> Vec<String> {
