@@ -7,6 +7,7 @@ mod exchange;
 mod follow;
 mod ids;
 mod mixed;
+mod step;
 mod urls;
 mod user;
 pub(crate) mod visitors;
@@ -18,8 +19,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use goose::goose::{GooseUser, Scenario, Transaction, TransactionResult};
 
-use self::exchange::{Halt, Step};
-pub(crate) use self::follow::check_unfollowed;
+use self::step::{Halt, Step};
 use self::user::session;
 use crate::cli::ScenarioName;
 use crate::run::Run;
@@ -37,6 +37,13 @@ pub(crate) fn scenario(run: &Arc<Run>) -> Scenario {
         .register_transaction(begin.set_on_start())
         .register_transaction(repeat)
         .register_transaction(finish.set_on_stop())
+}
+
+/// After the load, follows the new links that no user has followed, and the winners of the aliases that were still open.
+pub(crate) async fn check_unfollowed(run: &Run) {
+    let mut links = run.unfollowed.take_all();
+    links.extend(aliases::unfinished(run).into_iter().enumerate());
+    follow::after_the_load(run, links).await;
 }
 
 async fn repeat(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {

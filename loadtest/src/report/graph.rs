@@ -2,7 +2,6 @@
 
 use std::iter::successors;
 
-use super::page::joined;
 use crate::numbers::whole;
 
 const WIDTH: f64 = 720.0;
@@ -104,6 +103,11 @@ fn curve(Line { color, points, .. }: &Line, y: impl Fn(f64) -> f64) -> String {
         });
         format!("<polyline stroke='{color}' points='{coordinates}'/>{dots}")
     })
+}
+
+/// The texts of all items, one after the other.
+pub(super) fn joined<T>(items: impl IntoIterator<Item = T>, text: impl Fn(T) -> String) -> String {
+    items.into_iter().map(text).collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ mod graphs;
 
 use super::Summary;
 use super::details::{Details, Row};
+use super::graph::joined;
 use crate::numbers::{number, time_ms, whole};
 
 const STYLE: &str = "
@@ -127,8 +128,4 @@ const fn class(passed: bool) -> &'static str {
 /// Escapes text for the content of an element. Reports quote what the servers have sent.
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;")
-}
-
-pub(super) fn joined<T>(items: impl IntoIterator<Item = T>, text: impl Fn(T) -> String) -> String {
-    items.into_iter().map(text).collect()
 }

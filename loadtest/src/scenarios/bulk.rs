@@ -3,8 +3,9 @@
 
 use goose::goose::GooseUser;
 
-use super::exchange::{Call, Step, exchange};
+use super::exchange::{Call, exchange};
 use super::follow;
+use super::step::Step;
 use super::user::session;
 use crate::run::Run;
 use crate::verify::answer::{Link, Row};

@@ -6,6 +6,7 @@ use goose::goose::{GooseMethod, GooseRequest, GooseUser, TransactionError};
 use reqwest::RequestBuilder;
 use tokio::time::Instant;
 
+use super::step::{Halt, Step};
 use super::user::session;
 use crate::resp::Port;
 use crate::run::{Run, Sending};
@@ -16,23 +17,6 @@ use crate::wire::{Operation, Reply};
 /// How long a user waits after a request without an answer, so that an unreachable server isn't called ten thousand
 /// times a second. A schedule needs no such pause.
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// Why a user doesn't finish its step.
-#[derive(Debug)]
-pub(super) enum Halt {
-    /// A request has failed. The error is only for goose: the failure was already reported.
-    Failed(Box<TransactionError>),
-    /// There is nothing left to send.
-    Over,
-}
-
-impl From<Box<TransactionError>> for Halt {
-    fn from(error: Box<TransactionError>) -> Self {
-        Self::Failed(error)
-    }
-}
-
-pub(super) type Step<T = ()> = Result<T, Halt>;
 
 /// An HTTP request, and how to report it.
 pub(super) struct Call<'a> {

@@ -6,8 +6,8 @@ use futures_util::{StreamExt, stream};
 use goose::goose::GooseUser;
 use reqwest::RequestBuilder;
 
-use super::aliases;
-use super::exchange::{Call, Halt, Step, exchange};
+use super::exchange::{Call, exchange};
+use super::step::{Halt, Step};
 use super::user::session;
 use crate::run::Run;
 use crate::targets;
@@ -74,11 +74,9 @@ pub(super) const fn call(target: usize, request: RequestBuilder) -> Call<'static
     Call { operation: Operation::Follow, target, request, possible_counts: POSSIBLE_COUNTS }
 }
 
-/// After the load, follows the new links that are left, through targets that are alive. These requests count for the
-/// comparison with the servers' metrics, but not for the rate and the response times.
-pub(crate) async fn check_unfollowed(run: &Run) {
-    let mut links = run.unfollowed.take_all();
-    links.extend(aliases::unfinished(run).into_iter().enumerate());
+/// Follows each link through the target with the given index, or through another one if that isn't alive. These requests
+/// count for the comparison with the servers' metrics, but not for the rate and the response times.
+pub(super) async fn after_the_load(run: &Run, links: Vec<(usize, Link)>) {
     if links.is_empty() {
         return;
     }

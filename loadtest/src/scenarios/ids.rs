@@ -4,7 +4,8 @@
 use goose::goose::GooseUser;
 use rand::Rng;
 
-use super::exchange::{Call, Step, exchange, increment};
+use super::exchange::{Call, exchange, increment};
+use super::step::Step;
 use super::user::session;
 use crate::run::Run;
 use crate::verify::answer;

@@ -3,7 +3,7 @@
 
 use goose::goose::GooseUser;
 
-use super::exchange::Step;
+use super::step::Step;
 use super::user::session;
 use super::{create, follow};
 use crate::run::Run;

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use goose::goose::GooseUser;
 use goose::trigger_killswitch;
 
-use super::exchange::{Halt, Step};
+use super::step::{Halt, Step};
 use super::user::session;
 use super::{create, follow};
 use crate::run::Run;

@@ -7,7 +7,7 @@ use goose::goose::{GooseUser, TransactionResult};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-use super::exchange::{Halt, Step};
+use super::step::{Halt, Step};
 use crate::connections::UserConnections;
 use crate::pace::Slot;
 use crate::resp::Connection;

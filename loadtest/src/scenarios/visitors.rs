@@ -11,8 +11,9 @@ use reqwest::RequestBuilder;
 use reqwest::header::{ACCEPT_LANGUAGE, REFERER, USER_AGENT};
 use tokio::time::{Instant, sleep};
 
-use super::exchange::{Halt, Step, exchange};
+use super::exchange::exchange;
 use super::follow;
+use super::step::{Halt, Step};
 use super::user::session;
 use crate::run::Run;
 use crate::targets;
