@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use stint_allocator::remote::RemoteAllocator;
 use stint_idgen::allocator::{Command, Grant, HolderId, Reply, WorkerLease};
 use stint_model::ports::coordination::Allocator;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::history::{Event, History};
 use crate::holders::allocators;
@@ -23,6 +23,11 @@ pub(crate) const GRANTS: &str = "grants";
 const LEASE_MS: u64 = 10_000;
 /// How many requests and grants are kept, so that they can be repeated.
 const KEPT: usize = 8;
+/// After this long without asking for a new grant, a raw client asks for one, whatever it has drawn.
+///
+/// On slow links, each command takes a second or more. An unlucky client could then send only returns, leases and stale
+/// repeats for so long that the check for progress would blame the allocator for the missing grants.
+const ASKS_AT_LEAST_EVERY: Duration = Duration::from_secs(8);
 
 /// A machine that runs a raw client.
 pub(crate) struct RawHost {
@@ -72,6 +77,7 @@ impl RawHost {
 
 impl RawClient {
     async fn run(mut self) -> turmoil::Result {
+        let mut last_asked = Instant::now();
         loop {
             sleep(self.random.ms(10..=120)).await;
             if self.host.quiet.load(Ordering::Relaxed) {
@@ -79,8 +85,12 @@ impl RawClient {
             }
             // If there are few worker IDs, raw clients lease and release them all the time.
             let last = if self.host.plan.is_crowded() { 105 } else { 100 };
-            match self.random.between(1..=last) {
-                1..=55 => self.grant().await,
+            let drawn = self.random.between(1..=last);
+            match if last_asked.elapsed() < ASKS_AT_LEAST_EVERY { drawn } else { 1 } {
+                1..=55 => {
+                    last_asked = Instant::now();
+                    self.grant().await;
+                }
                 56..=76 => self.repeat().await,
                 77..=95 => self.give_back().await,
                 _ => self.lease().await,
