@@ -4,6 +4,7 @@
 //                                    It is sent from here, so that it stays if no page of Stint comes back.
 //   <form data-edited>               has such edits from the start, because the server has refused them
 //   <input id="tags" list="name">    suggests the list's tags after each comma too
+//   <summary><span class="values">   gets the edited values of its group when that is folded
 
 /** Longer than Stint and its proxy wait. */
 const TIMEOUT_MS = 90_000;
@@ -41,7 +42,8 @@ async function send(form, submitter) {
     const next = response.redirected ? response.url : response.status === 204 && response.headers.get("Location");
     if (next) return leaveFor(new URL(next, location.href));
     const page = await pageOf(response);
-    const hasFailed = response.status >= 500 || response.status === 429;
+    // During an upgrade, a node of an earlier release doesn't know the form's path, and answers with 404.
+    const hasFailed = response.status >= 500 || [404, 429].includes(response.status);
     if (hasFailed && !page.querySelector("[data-unsaved]")) throw new Error("", { cause: response.status });
     show(page, form.action);
     chooseZone();
@@ -100,6 +102,29 @@ function suggestTags() {
   suggest();
 }
 
+/**
+ * A field's value for the heading of its group. Empty if it has none.
+ *
+ * @param {Element} field
+ */
+function describe(field) {
+  if (!(field instanceof HTMLInputElement || field instanceof HTMLSelectElement || field instanceof HTMLTextAreaElement)) return "";
+  const label = field.labels?.[0]?.textContent?.trim();
+  if (!label || field.id === "zone") return "";
+  if (field instanceof HTMLSelectElement) return field.value && (field.selectedOptions[0]?.text ?? "");
+  if (field instanceof HTMLInputElement && field.type === "checkbox") return field.checked ? label : "";
+  if (field.type === "password") return field.value || field.placeholder === "Unchanged" ? label : "";
+  return field.value.trim() && `${label}: ${field.value}`;
+}
+
+document.addEventListener("input", ({ target }) => {
+  if (target instanceof Element) target.closest(".groups > details")?.classList.add("edited");
+});
+document.addEventListener("toggle", ({ target }) => {
+  if (!(target instanceof HTMLDetailsElement && target.matches(".edited:not([open])"))) return;
+  const words = [...target.querySelectorAll("input, select, textarea")].map(describe).filter(Boolean);
+  target.querySelector(".values")?.replaceChildren(words.join(" · "));
+}, true);
 document.addEventListener("submit", (event) => {
   const form = linkForm();
   if (form && event.target === form) {

@@ -46,6 +46,7 @@ pub(super) fn label(field: &str) -> &str {
         "notes" => "Notes",
         "tags" => "Tags",
         "expires_at" => "Works until",
+        "afterwards" => "Afterwards, send visitors to",
         "max_visits" => "Visit limit",
         "valid_from" => "Works from",
         "password" => "Password",

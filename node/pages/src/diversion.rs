@@ -8,13 +8,14 @@ use stint_model::domain::link::Link;
 use stint_model::domain::timestamp::UnixMs;
 
 use crate::inactive::inactive_reason;
+use crate::link_form::row_of_rule;
 
 pub(crate) struct Diversion {
     /// The words before the target, such as "Since 1 January 2030, everybody goes to".
     pub(crate) words: String,
     pub(crate) url: String,
-    /// The number of the rule's row in the link's form.
-    pub(crate) row: usize,
+    /// The number of the rule's row in the link's form. `None` if the form shows it as the address for afterwards.
+    pub(crate) row: Option<usize>,
 }
 
 impl Diversion {
@@ -33,7 +34,16 @@ impl Diversion {
             (None, None) => "Now".to_owned(),
         };
         let who = if found.has_exceptions { "everybody who fits no earlier rule" } else { "everybody" };
-        Some(Self { words: format!("{time}, {who} goes to"), url: found.rule.url.to_string(), row: found.index + 1 })
+        Some(Self {
+            words: format!("{time}, {who} goes to"),
+            url: found.rule.url.to_string(),
+            row: row_of_rule(link, found.index),
+        })
+    }
+
+    /// The ID of the part of the link's form that changes this.
+    pub(crate) fn anchor(&self) -> String {
+        self.row.map_or_else(|| "schedule".to_owned(), |row| format!("target-{row}"))
     }
 
     pub(crate) fn short_url(&self) -> &str {

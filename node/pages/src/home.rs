@@ -37,10 +37,13 @@ use super::qr::ShortLink;
 use super::{domain_choice, links};
 use crate::scripted::name_next_page;
 
+/// The form is sent to `/ui/create`, and forms of earlier releases to the other paths. During an upgrade, a node of such
+/// a release must refuse today's form. It would ignore the address for afterwards, and let the link expire.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/", get(show).post(shorten))
         .route("/ui/new", get(show_form).post(shorten).layer(from_fn(name_next_page)))
+        .route("/ui/create", get(back_to_form).post(shorten).layer(from_fn(name_next_page)))
 }
 
 #[derive(Template)]
@@ -80,6 +83,11 @@ async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone)
         (_, Some(session)) if session.permit::<ReadLinks>().is_ok() => links::first_page(&api, &session, &zone).await?,
         (_, session) => page(StatusCode::OK, &Home::empty(&api, session.as_ref(), &zone).await),
     })
+}
+
+/// Browsers open the path to which the form was sent after signing in again, or from their history.
+async fn back_to_form(State(api): State<Arc<Api>>, session: Option<Session>) -> Redirect {
+    Redirect::to(&format!("{}/{}", api.settings.base_path(), if session.is_some() { "ui/new" } else { "" }))
 }
 
 #[derive(Deserialize)]

@@ -40,11 +40,15 @@ use crate::scripted::name_next_page;
 
 /// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired
 /// session redirects back to that path.
+///
+/// The form is sent to `/edit`, and forms of earlier releases to the two other paths that save. During an upgrade, a
+/// node of such a release must refuse today's form. It would ignore the address for afterwards, and delete its rule.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/links/{code}", get(show).post(settings::save))
         .route("/ui/links/{code}/reset", get(show).post(reset))
         .route("/ui/links/{code}/settings", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
+        .route("/ui/links/{code}/edit", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
         .route("/ui/links/{code}/owner", get(settings::show).post(settings::hand_over))
         .route("/ui/links/{code}/color", get(settings::show).post(settings::choose_color))
 }

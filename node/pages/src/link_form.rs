@@ -4,6 +4,9 @@
 mod audience;
 mod campaign;
 mod editor;
+mod ending;
+mod groups;
+mod merge;
 mod rules;
 mod schedule;
 #[cfg(test)]
@@ -11,7 +14,6 @@ mod tests;
 mod times;
 
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::format::without_separators;
 use stint_api::http::html::zone::Zone;
@@ -21,6 +23,7 @@ use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
 
 pub(super) use self::editor::Editor;
+use self::ending::{Ending, Stored};
 pub(super) use self::schedule::notes_on_rows;
 use self::times::Moment;
 use super::tags::split_tags;
@@ -56,6 +59,10 @@ pub(super) struct LinkForm {
     pub(super) valid_time: String,
     pub(super) expires_at: String,
     pub(super) expires_time: String,
+    /// The stored time behind `expires_at` and `expires_time`, in RFC 3339.
+    pub(super) expires_exact: String,
+    /// Where visitors go after that time: one value, which can be empty. No value means a form of an earlier release.
+    pub(super) afterwards: Vec<String>,
     pub(super) max_visits: String,
     pub(super) password: String,
     /// Not empty if a password was entered before the form was shown again. No page shows a password.
@@ -97,13 +104,14 @@ pub(super) struct LinkForm {
 impl LinkForm {
     /// The form with the current values of a link that has this name.
     pub(super) fn of(alias: String, link: &Link, zone: &Zone) -> Self {
-        let LinkContent { url, expires_at, limit, title, notes, tags, disabled: _, options } = link.content_or_blank();
+        let content = link.content_or_blank();
+        let LinkContent { url, expires_at: _, limit, title, notes, tags, disabled: _, options } = content;
         let RedirectOptions {
             valid_from,
             password_hash: _,
             forward_query,
             forward_path,
-            rules,
+            rules: _,
             redirect_status,
             social,
         } = &**options;
@@ -113,7 +121,6 @@ impl LinkForm {
         let target = url.as_str();
         let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(target);
         let (valid_from, valid_time) = Moment::Start.fields(*valid_from, zone);
-        let (expires_at, expires_time) = Moment::End.fields(*expires_at, zone);
         let mut form = Self {
             url,
             alias,
@@ -128,8 +135,6 @@ impl LinkForm {
             zone: zone.name().to_owned(),
             valid_from,
             valid_time,
-            expires_at,
-            expires_time,
             max_visits: limit.map_or_else(String::new, |limit| limit.max.to_string()),
             forward_query: tick(*forward_query),
             forward_path: tick(*forward_path),
@@ -140,100 +145,75 @@ impl LinkForm {
             version: Some(link.version),
             ..Self::default()
         };
-        form.set_rows(rules.iter().map(rules::Row::of).collect());
+        let stored = Stored::of(content);
         // Saving normally copies the link's UTM parameters to the targets of its redirect rules. Turn that off if it
         // would change a rule that the user hasn't edited.
-        form.rules_as_typed = tick(form.rows_to_save(target, target) != form.filled_rows());
-        let others = [form.hash_of_rules(), hash(&form.typed_notes()), hash(&form.rules_as_typed)];
-        let others = others.into_iter().chain(form.response_values().map(|(_, value)| hash(value)));
-        form.shown =
-            form.values().into_iter().map(|(_, value)| hash(value)).chain(others).collect::<Vec<_>>().join(".");
+        form.rules_as_typed = tick(form.with_campaign(stored.clone(), target, target) != stored);
+        form.show(stored, zone);
+        form.remember_values();
+        form
+    }
+
+    /// The same, as the release of the submitted form would show it. Earlier releases have a row for every rule.
+    pub(super) fn counterpart(&self, alias: String, link: &Link, zone: &Zone) -> Self {
+        let mut form = Self::of(alias, link, zone);
+        if self.afterwards.is_empty() {
+            let Stored { expires_at, rules } = Stored::of(link.content_or_blank());
+            form.set_ending(Ending::new(expires_at, String::new(), zone));
+            form.set_rows(rules);
+            form.remember_values();
+        }
         form
     }
 
     /// The form for a new link that is like this one, except for its names.
     pub(super) fn duplicate(link: &Link, domain: String, zone: &Zone) -> Self {
-        let original_url = link.content_or_blank().url.as_str().to_owned();
+        let content = link.content_or_blank();
+        let original_url = content.url.as_str().to_owned();
         let mut form = Self { domain, original_url, ..Self::of(String::new(), link, zone) };
         // Remove the original's UTM parameters from the redirect rules' targets, so that they get the duplicate's.
-        form.set_rows(form.rows_to_save(&form.original_url, &form.url));
+        form.show(form.with_campaign(Stored::of(content), &form.original_url, &form.url), zone);
         form
     }
 
-    /// The single-valued inputs, each with the field name under which a conflict is reported.
-    fn values(&mut self) -> Vec<(&'static str, &mut String)> {
-        let Self {
-            url,
-            alias,
-            title,
-            tags,
-            utm_campaign,
-            utm_source,
-            utm_medium,
-            utm_term,
-            utm_content,
-            valid_from,
-            valid_time,
-            expires_at,
-            expires_time,
-            max_visits,
-            forward_query,
-            forward_path,
-            alias_length: _,
-            redirect_status: _,
-            social_title: _,
-            social_description: _,
-            social_image: _,
-            other_names: _,
-            notes: _,
-            domain: _,
-            zone: _,
-            password: _,
-            password_again: _,
-            remove_password: _,
-            more: _,
-            version: _,
-            shown: _,
-            original_url: _,
-            rule_url: _,
-            rule_devices: _,
-            rule_languages: _,
-            rule_countries: _,
-            rule_from: _,
-            rule_until: _,
-            rule_local_from: _,
-            rule_from_time: _,
-            rule_local_until: _,
-            rule_until_time: _,
-            rules_as_typed: _,
-        } = self;
-        let mut values = vec![
-            ("url", url),
-            ("alias", alias),
-            ("title", title),
-            ("tags", tags),
-            ("expires_at", expires_at),
-            ("max_visits", max_visits),
-            ("valid_from", valid_from),
-            ("forward_query", forward_query),
-            ("forward_path", forward_path),
-            ("expires_at", expires_time),
-            ("valid_from", valid_time),
-        ];
-        values.extend([utm_campaign, utm_source, utm_medium, utm_term, utm_content].map(|value| ("Campaign", value)));
-        values
+    fn show(&mut self, stored: Stored, zone: &Zone) {
+        let (ending, rows) = ending::split(stored, zone);
+        self.set_ending(ending);
+        self.set_rows(rows);
     }
 
-    /// The inputs for the redirect status and the social preview, with their field names. Their hashes come last in
-    /// `shown`, so that the hashes in a form of an earlier release keep their positions.
-    fn response_values(&mut self) -> [(&'static str, &mut String); 4] {
-        self.redirect_status.resize(1, String::new());
-        [
-            ("redirect_status", &mut self.redirect_status[0]),
-            ("social.title", &mut self.social_title),
-            ("social.description", &mut self.social_description),
-            ("social.image", &mut self.social_image),
-        ]
+    fn ending(&self) -> Ending {
+        Ending {
+            day: self.expires_at.clone(),
+            time: self.expires_time.clone(),
+            exact: self.expires_exact.parse().ok(),
+            address: self.address().to_owned(),
+        }
+    }
+
+    fn set_ending(&mut self, Ending { day, time, exact, address }: Ending) {
+        self.expires_at = day;
+        self.expires_time = time;
+        self.expires_exact = exact.map_or_else(String::new, |exact| exact.to_string());
+        self.afterwards = vec![address];
+    }
+
+    /// The address in "Afterwards, send visitors to".
+    pub(super) fn address(&self) -> &str {
+        self.afterwards.first().map_or("", |address| unwrapped(address))
+    }
+
+    /// Updates the rules' targets when the link's target changes from `old` to `new`. They get the UTM parameters of
+    /// `new`, unless `rules_as_typed` is set.
+    fn with_campaign(&self, mut stored: Stored, old: &str, new: &str) -> Stored {
+        if self.rules_as_typed.is_empty() {
+            let (_, old) = campaign::split(old);
+            let (_, new) = campaign::split(new);
+            for rule in &mut stored.rules {
+                rule.url = campaign::follow(&rule.url, &old, &new);
+            }
+        }
+        stored
     }
 
     pub(super) fn has_status(&self, status: &str) -> bool {
@@ -247,66 +227,6 @@ impl LinkForm {
     /// The entered notes, with line breaks normalized as in a stored link.
     pub(super) fn typed_notes(&self) -> String {
         Notes::unify_line_breaks(self.notes.first().map_or("", |notes| notes.trim()))
-    }
-
-    fn hash_of_rules(&self) -> String {
-        hash(&format!("{:?}", self.filled_rows()))
-    }
-
-    /// Copies from `current` the fields that a form of an earlier release doesn't send, so that saving keeps them.
-    pub(super) fn complete(&mut self, current: &Self) {
-        if self.zone.is_empty() && self.valid_from == current.valid_from {
-            self.valid_time.clone_from(&current.valid_time);
-        }
-        if self.zone.is_empty() && self.expires_at == current.expires_at {
-            self.expires_time.clone_from(&current.expires_time);
-        }
-        if self.notes.is_empty() {
-            self.notes.clone_from(&current.notes);
-        }
-        if self.redirect_status.is_empty() {
-            for ((_, own), (_, current)) in self.response_values().into_iter().zip(current.clone().response_values()) {
-                own.clone_from(current);
-            }
-        }
-        if self.rule_url.is_empty() {
-            self.set_rows(current.rows());
-            self.rules_as_typed.clone_from(&current.rules_as_typed);
-        }
-    }
-
-    /// A three-way merge: applies the user's edits to `newer`, the form for the link's current version. Also returns
-    /// the conflicting fields, where the user's value replaces somebody else's change.
-    pub(super) fn rebase(mut self, mut newer: Self) -> (Self, Vec<&'static str>) {
-        let (shown, mut contested) = (std::mem::take(&mut self.shown), Vec::new());
-        let mut hashes = shown.split('.').chain(std::iter::repeat(""));
-        let mut is_edited = |field, typed: String, current: String| {
-            let shown = hashes.next().unwrap_or_default();
-            let is_edited = typed != shown && typed != current;
-            contested.extend((is_edited && current != shown && !contested.contains(&field)).then_some(field));
-            is_edited
-        };
-        for ((field, typed), (_, current)) in self.values().into_iter().zip(newer.values()) {
-            if is_edited(field, hash(typed), hash(current)) {
-                std::mem::swap(typed, current);
-            }
-        }
-        if is_edited("rules", self.hash_of_rules(), newer.hash_of_rules()) {
-            newer.set_rows(self.rows());
-        }
-        if is_edited("notes", hash(&self.typed_notes()), hash(&newer.typed_notes())) {
-            newer.notes.clone_from(&self.notes);
-        }
-        if is_edited("rules", hash(&self.rules_as_typed), hash(&newer.rules_as_typed)) {
-            newer.rules_as_typed.clone_from(&self.rules_as_typed);
-        }
-        for ((field, typed), (_, current)) in self.response_values().into_iter().zip(newer.response_values()) {
-            if is_edited(field, hash(typed), hash(current)) {
-                std::mem::swap(typed, current);
-            }
-        }
-        let Self { other_names, password, password_again, remove_password, .. } = self;
-        (Self { other_names, password, password_again, remove_password, ..newer }, contested)
     }
 
     fn campaign(&self) -> [&str; 5] {
@@ -323,7 +243,8 @@ impl LinkForm {
         let (old_url, copied) = campaign::split(&self.original_url);
         let copied = copied.each_ref().map(String::as_str);
         let target = campaign::target(unwrapped(&self.url), self.campaign(), &old_url, copied);
-        let mut request = CreateLinkRequest::from_change(self.change_with_target(target, &Self::default(), zone)?);
+        let change = self.change_with_target(target, &Self::default(), LinkContent::blank(), zone)?;
+        let mut request = CreateLinkRequest::from_change(change);
         request.domain = given(&self.domain);
         if given(&self.alias).is_none() {
             request.alias_length = number("alias_length", given(&self.alias_length))?;
@@ -331,43 +252,46 @@ impl LinkForm {
         Ok(request)
     }
 
-    /// An update with only the fields that differ from `before`. Sending unedited fields could reorder the target's
-    /// parameters, drop the seconds of the expiry, or fail because the expiry has passed.
-    pub(super) fn change(&self, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
+    /// An update with only what differs from the link's `content`, for which `before` is the unedited form. Sending
+    /// everything could reorder the target's parameters, or fail because the expiry has passed.
+    pub(super) fn change(
+        &self,
+        before: &Self,
+        content: &LinkContent,
+        zone: &Zone,
+    ) -> Result<UpdateLinkRequest, Problem> {
         let target = campaign::target(unwrapped(&self.url), self.campaign(), &before.url, before.campaign());
-        self.change_with_target(target, before, zone)
+        self.change_with_target(target, before, content, zone)
     }
 
-    fn change_with_target(&self, target: String, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
+    fn change_with_target(
+        &self,
+        target: String,
+        before: &Self,
+        content: &LinkContent,
+        zone: &Zone,
+    ) -> Result<UpdateLinkRequest, Problem> {
         self.check_rows(before)?;
-        self.check_schedule(before, zone)?;
+        let schedule = self.change_of_schedule(content, &target, zone)?;
+        self.check_times_of_rows(before, zone)?;
         if !self.password_again.is_empty() && given(&self.password).is_none() {
             return Err(wrong("password", "enter the password again"));
         }
         let changed = |now: &str, before: &str| (now.trim() != before.trim()).then(|| given(now));
         let toggled = |now: &str, before: &str| (now.is_empty() != before.is_empty()).then_some(Some(!now.is_empty()));
-        let moment = |moment: Moment, now: [&String; 2], before: [&String; 2]| {
-            let read = (now != before).then(|| moment.read(now[0], now[1], zone)).transpose()?;
-            if matches!(read, Some(Some(_))) && zone.unless(&self.zone).is_err() {
-                return Err(wrong("zone", "your time zone is unknown here; choose one from this list"));
-            }
-            Ok(read)
-        };
         let social = SocialBody {
             title: changed(&self.social_title, &before.social_title),
             description: changed(&self.social_description, &before.social_description),
             image: changed(&self.social_image, &before.social_image),
         };
         let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();
-        let rows = self.rows_to_save(&campaign::join(&before.url, before.campaign()), &target);
-        let (start, end) = ([&self.valid_from, &self.valid_time], [&self.expires_at, &self.expires_time]);
         Ok(UpdateLinkRequest {
             url: has_other_target.then_some(Some(target)),
             title: changed(&self.title, &before.title),
             notes: changed(&self.typed_notes(), &before.typed_notes()),
             tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
-            valid_from: moment(Moment::Start, start, [&before.valid_from, &before.valid_time])?,
-            expires_at: moment(Moment::End, end, [&before.expires_at, &before.expires_time])?,
+            valid_from: schedule.valid_from,
+            expires_at: schedule.expires_at,
             max_visits: changed(&self.max_visits, &before.max_visits)
                 .map(|most| number("max_visits", most))
                 .transpose()?,
@@ -381,8 +305,53 @@ impl LinkForm {
                 .map(|status| number("redirect_status", status))
                 .transpose()?,
             social: (social != SocialBody::default()).then_some(Some(social)),
-            rules: (rows != before.filled_rows()).then(|| rules::of_rows(rows).map(Some)).transpose()?,
+            rules: schedule.rules,
         })
+    }
+
+    /// An update with the start, the expiry and the rules, as far as they differ from the link's `content`.
+    fn change_of_schedule(
+        &self,
+        content: &LinkContent,
+        target: &str,
+        zone: &Zone,
+    ) -> Result<UpdateLinkRequest, Problem> {
+        let old = Stored::of(content);
+        let old_start = content.options.valid_from;
+        let ending = self.ending();
+        let start = Moment::Start.read(&self.valid_from, &self.valid_time, old_start, zone)?;
+        let end = ending.moment(zone)?;
+        let new = self.with_campaign(ending::join(&ending, self.filled_rows(), zone)?, content.url.as_str(), target);
+
+        // Only new times are checked, so that a link with odd times from the API can still get another title.
+        if (start.is_some() && start != old_start) || (end.is_some() && end != old.end()) {
+            if zone.unless(&self.zone).is_err() {
+                return Err(wrong("zone", "your time zone is unknown here; choose one from this list"));
+            }
+            if start.zip(end).is_some_and(|(start, end)| end <= start) {
+                return Err(wrong("expires_at", "choose an end after “Works from”"));
+            }
+        }
+        let mut change = UpdateLinkRequest::default();
+        if start != old_start {
+            change.valid_from = Some(start.map(|start| start.to_string()));
+        }
+        if new.expires_at != old.expires_at {
+            change.expires_at = Some(new.expires_at.map(|expiry| expiry.to_string()));
+        }
+        if new.rules != old.rules {
+            change.rules = Some(Some(rules::of_rows(new.rules)?));
+        }
+        Ok(change)
+    }
+}
+
+/// The number of the row that shows the link's rule at `index`. `None` if that rule is the address for afterwards.
+pub(super) fn row_of_rule(link: &Link, index: usize) -> Option<usize> {
+    match (Stored::of(link.content_or_blank()).has_address(), index) {
+        (true, 0) => None,
+        (true, _) => Some(index),
+        (false, _) => Some(index + 1),
     }
 }
 
@@ -411,8 +380,4 @@ fn number<T: std::str::FromStr>(field: &str, text: Option<String>) -> Result<Opt
 
 fn wrong(field: &str, advice: &str) -> Problem {
     Problem::field(ProblemKind::InvalidField, field, advice)
-}
-
-fn hash(value: &str) -> String {
-    hex::encode(&Sha256::digest(value.trim())[..8])
 }

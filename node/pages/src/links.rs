@@ -3,6 +3,7 @@
 mod actions;
 mod export;
 mod filter;
+mod marks;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_service::lists::MAX_TAGS_IN_USE;
 
 use self::filter::{Filter, Found, MANY};
+use self::marks::Marks;
 use super::bin::team_names;
 use super::diversion::Diversion;
 use super::domain_choice::{self, Choice};
@@ -100,6 +102,7 @@ struct Row {
     has_password: bool,
     /// The day on which the link will expire.
     last_day: Option<String>,
+    marks: Marks,
 }
 
 /// A tag, with the query string that filters the list by this tag.
@@ -207,6 +210,7 @@ impl Row {
             inactive_reason: inactive_reason(api, link, now),
             has_password: content.options.password_hash.is_some(),
             last_day: content.expires_at.filter(|end| *end > now).map(day),
+            marks: Marks::new(content, now, zone),
         })
     }
 }

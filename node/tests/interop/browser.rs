@@ -9,6 +9,7 @@ mod link_form;
 mod marketing;
 mod mistakes;
 mod nothing_lost;
+mod offers;
 mod people;
 mod quick_work;
 mod reports;
@@ -139,7 +140,9 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     browser.press("Settings").await;
     browser.fill("Target", &format!("http://{}", node.node.admin_address)).await;
     browser.fill("Name", "2026/é").await;
+    browser.press("Password and visit limit").await;
     browser.fill("Password", "sesame").await;
+    browser.press("Redirect").await;
     browser.click("//input[@name='forward_path']").await;
     browser.press("Save").await;
     browser.sees("Visitors need a password").await;
@@ -409,6 +412,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
 
     browser.open("/").await;
     browser.press("More options").await;
+    browser.run("for (const part of document.querySelectorAll('details')) part.open = true", &[]).await;
     inspect("the front page").await;
     browser.open("/login").await;
     inspect("the form to sign in").await;

@@ -1,5 +1,9 @@
 //! One form makes one link, and changes it later.
 
+mod form;
+mod offers;
+mod untouched;
+
 use serde_json::json;
 
 use crate::support::people::between;
@@ -203,13 +207,13 @@ async fn the_pages_say_where_everybody_goes_after_an_offer_has_ended() {
     let offer = json!({ "url": "https://example.com/offer", "until": "2022-02-02T00:00:00Z" });
     let coming = json!({ "url": "https://example.com/next", "from": "2090-01-01T00:00:00Z" });
     for (alias, rules, expected) in [
-        ("ended", json!([over, phones]), Some(("Since 1 January 2021, everybody goes to", 1))),
+        ("ended", json!([over, phones]), Some(("Since 1 January 2021, everybody goes to", "schedule"))),
         (
             "phones",
             json!([phones, over]),
-            Some(("Since 1 January 2021, everybody who fits no earlier rule goes to", 2)),
+            Some(("Since 1 January 2021, everybody who fits no earlier rule goes to", "target-2")),
         ),
-        ("later", json!([coming, offer, over]), Some(("Since 2 February 2022, everybody goes to", 3))),
+        ("later", json!([coming, offer, over]), Some(("Since 2 February 2022, everybody goes to", "target-2"))),
         ("usual", json!([coming, offer, phones]), None),
     ] {
         shop.create(&json!({ "url": "https://example.com/", "alias": alias, "rules": rules })).await;
@@ -218,22 +222,17 @@ async fn the_pages_say_where_everybody_goes_after_an_offer_has_ended() {
             [format!("/ui/links?q={alias}"), format!("/ui/links/{alias}"), format!("/ui/links/{alias}/settings")]
         {
             let page = browser.open(&path).await;
-            let (words, row) = expected.unwrap_or((" goes to", 0));
+            let (words, anchor) = expected.unwrap_or((" goes to", "schedule"));
             assert_eq!(page.text().contains(words), expected.is_some(), "{path}");
-            assert_eq!(page.text().contains(&format!("#target-{row}\"")), expected.is_some(), "{path}");
+            assert_eq!(page.text().contains(&format!("#{anchor}\"")), expected.is_some(), "{path}");
         }
     }
 }
 
 #[tokio::test]
-async fn the_row_of_the_hint_ends_an_offer_for_phones_too_and_a_later_row_gets_a_note() {
+async fn a_first_row_from_a_date_ends_an_offer_for_phones_too_and_a_later_row_gets_a_note() {
     let node = TestNode::start().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
-    let empty = browser.open("/ui/new").await;
-    assert!(
-        empty.text().contains("href=\"#from-0\"")
-            && empty.text().find("id=\"from-0\"") < empty.text().find("id=\"target-1\"")
-    );
     let row = |devices, from, url| [("rule_devices", devices), ("rule_local_from", from), ("rule_url", url)];
     let over = row("", "2021-01-01", "https://example.com/over");
     let [ios, android] =
@@ -260,6 +259,63 @@ async fn the_row_of_the_hint_ends_an_offer_for_phones_too_and_a_later_row_gets_a
     let refused = browser.submit("/ui/new", &fields).await;
     assert!(between(&refused, "id=\"target-1\"", '>').contains("aria-invalid"), "{}", refused.text());
     assert!(between(&refused, "id=\"from-1\"", '>').contains("2021-01-01"));
+}
+
+#[tokio::test]
+async fn a_group_is_folded_until_it_has_a_value_or_an_error() {
+    let node = TestNode::start().await;
+    let (mut browser, _) = Browser::of_shop(&node.client()).await;
+    let open = |page: &str| -> Vec<String> {
+        let ids = page.split("<details id=\"").skip(1).filter_map(|rest| rest.split_once('"'));
+        ids.filter(|(_, rest)| rest.starts_with(" open")).map(|(id, _)| id.to_owned()).collect()
+    };
+    let empty = browser.open("/ui/new").await;
+    assert_eq!((open(empty.text()).len(), empty.text().matches("name=\"rule_url\"").count()), (0, 1));
+    for (field, value, group, heading) in [
+        ("other_names", "api", "more-names", "api"),
+        ("utm_source", "mail", "campaign", "mail"),
+        ("expires_at", "2020-01-31", "schedule", "Until 31 Jan 2020"),
+        ("max_visits", "5000", "access", "Up to 5,000 visits"),
+        ("social_title", "Sale", "preview", "Sale"),
+        ("rule_devices", "android", "rules", "Android"),
+        ("forward_path", "on", "redirect", "Passes on a longer path"),
+    ] {
+        let page = browser
+            .submit("/ui/create", &[("more", "options"), ("afterwards", ""), ("rule_url", ""), (field, value)])
+            .await;
+        assert_eq!(open(page.text()), [group]);
+        assert!(page.text().contains(&format!(">{heading}</span></summary>")), "{heading} in {page:?}");
+    }
+    let refused = browser.submit("/ui/create", &[("url", "https://example.com/"), ("password_again", "yes")]).await;
+    assert_eq!(open(refused.text()), ["access"]);
+}
+
+#[tokio::test]
+async fn the_list_marks_used_visits_other_targets_and_a_coming_change() {
+    let node = TestNode::start().await;
+    let (browser, shop) = Browser::of_shop(&node.client()).await;
+    let url = "https://example.com/other";
+    let phones = json!({ "url": url, "devices": ["phone"] });
+    let coming = json!({ "url": url, "from": "2090-03-01T00:00:00Z" });
+    let over = json!({ "url": url, "from": "2020-03-01T00:00:00Z" });
+    let ending = json!({ "url": url, "languages": ["de"], "until": "2080-01-31T23:59:59.999Z" });
+    for (alias, mut link, expected) in [
+        ("plain", json!({}), &[][..]),
+        ("limited", json!({ "max_visits": 1000 }), &["1 of 1,000 visits"]),
+        ("offer", json!({ "rules": [coming, phones] }), &["Changes on 1 Mar 2090", "1 other target"]),
+        ("german", json!({ "rules": [coming, phones, ending] }), &["Changes on 1 Feb 2080", "2 other targets"]),
+        ("ended", json!({ "rules": [over, phones, coming] }), &[]),
+        ("expiring", json!({ "rules": [coming], "expires_at": "2070-01-01T12:00:00Z" }), &["Until 1 Jan 2070"]),
+    ] {
+        link["url"] = json!("https://example.com/");
+        link["alias"] = json!(alias);
+        shop.create(&link).await;
+        shop.get(&format!("/{alias}?continue=1")).await;
+        let page = browser.open(&format!("/ui/links?q={alias}")).await;
+        let marks = page.text().split("<span class=\"state small").skip(1);
+        let marks: Vec<_> = marks.filter_map(|mark| mark.split_once("</svg> ")?.1.split('<').next()).collect();
+        assert_eq!(marks, expected, "{alias}");
+    }
 }
 
 #[tokio::test]

@@ -60,6 +60,8 @@ const HOME: &str = "/";
 const REPORT: &str = "/ui/report";
 /// The form with all options of a new link.
 const NEW: &str = "/ui/new";
+/// The route to which that form is sent.
+const CREATE: &str = "/ui/create";
 /// The route for creating many links.
 pub(super) const BULK: &str = "/api/v1/links/bulk";
 /// The page that creates many links from a file or a pasted list.
@@ -100,7 +102,7 @@ impl<'a> Exchange<'a> {
     fn work(&self) -> Work<'a> {
         let purpose = match (self.route, self.method.0) {
             (FOLLOW, _) => Purpose::Redirects,
-            (LINKS | HOME | NEW | BULK, "POST") => Purpose::NewLinks,
+            (LINKS | HOME | NEW | CREATE | BULK, "POST") => Purpose::NewLinks,
             (IDS | NEXT_ID, _) => Purpose::Ids,
             _ if self.creates_link => Purpose::NewLinks,
             _ => Purpose::OtherRequests,

@@ -18,7 +18,6 @@ use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
-use stint_api::http::wire::links::UpdateLinkRequest;
 use stint_api::problem::links::refused;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::Whose;
@@ -110,19 +109,19 @@ pub(super) async fn save(
     // Forms from earlier releases send no zone, and mean UTC. `LinkForm::change` refuses times in an unknown zone.
     let utc = Zone(TimeZone::UTC);
     let visit = Visit { api: &api, session: &session, zone: utc.unless(&form.zone).unwrap_or(utc) };
-    let current = visit.form(&link);
+    let current = form.counterpart(api.code(&link), &link, &visit.zone);
     form.complete(&current);
-    if form.version.is_some_and(|version| version != link.version) {
+    if visit.is_stale(&link, &form, &current).await? {
         return visit.refuse_stale(&link, form).await;
     }
     if !form.more.is_empty() {
         return Ok(page(StatusCode::OK, &visit.page(&link, Some(form), &Look::default()).await?));
     }
-    let changed = match form.change(&current, &visit.zone).and_then(UpdateLinkRequest::validate) {
-        Ok(change) => {
-            let change = ChangeRequest { expected: Expected::version(link.version), ..change };
+    let changed = match visit.change(&link, &form, &current) {
+        Ok(Some(change)) => {
             api.links.update(&code, change, &writer).await.map_err(|error| refused(error, writer.caller))
         }
+        Ok(None) => return Ok(go(&api, &link, SAVED)),
         Err(problem) => Err(problem),
     };
     match changed {
@@ -172,8 +171,31 @@ pub(super) async fn choose_color(
 }
 
 impl Visit<'_> {
-    fn form(&self, link: &Link) -> LinkForm {
-        LinkForm::of(self.api.code(link), link, &self.zone)
+    /// Whether the link has changed since the form was opened. A higher version alone doesn't say so, because the API
+    /// raises it even if no value changes.
+    async fn is_stale(&self, link: &Link, form: &LinkForm, current: &LinkForm) -> Result<bool, Problem> {
+        let Some(seen) = form.version.filter(|seen| *seen != link.version) else { return Ok(false) };
+        if form.shown != current.shown {
+            return Ok(true);
+        }
+        let history = self.api.links.history(&self.api.path_name(link), &self.session.permit()?).await?;
+        Ok(!events_after(seen, &history).is_empty())
+    }
+
+    /// The request that saves the form. `None` if it would change nothing but the link's version.
+    fn change(&self, link: &Link, form: &LinkForm, current: &LinkForm) -> Result<Option<ChangeRequest>, Problem> {
+        let content = link.content_or_blank();
+        let request = form.change(current, content, &self.zone)?.validate()?;
+        let mut changed = content.clone();
+        request.change.clone().apply(&mut changed);
+        if changed == *content
+            && request.alias.is_none()
+            && request.other_names.is_empty()
+            && request.password.is_none()
+        {
+            return Ok(None);
+        }
+        Ok(Some(ChangeRequest { expected: Expected::version(link.version), ..request }))
     }
 
     /// The page with what the visitor has typed, or else with the link's values.
@@ -185,7 +207,8 @@ impl Visit<'_> {
         let other_teams = bin::receiving_teams(teams);
         let head = Head { is_for_settings: true, ..Head::load(api, session, link, look, zone).await? };
         let is_unsaved = typed.is_some();
-        let mut editor = Editor::new(api, typed.unwrap_or_else(|| self.form(link)), zone);
+        let mut editor = Editor::new(api, typed.unwrap_or_else(|| LinkForm::of(api.code(link), link, zone)), zone);
+        editor.used_visits = link.content_or_blank().limit.map(|limit| limit.visits);
         let is_own = link.owner == session.identity.caller.owner;
         editor.suggest_tags(api, session, if is_own { Whose::Own } else { Whose::Owner(link.owner) }).await;
         Ok(SettingsPage {
@@ -204,14 +227,15 @@ impl Visit<'_> {
 
     /// Handles an edit conflict: shows what has changed since the form was opened, and a form that merges both edits.
     async fn refuse_stale(&self, link: &Link, form: LinkForm) -> Result<Response, Problem> {
-        let (seen, current) = (form.version.unwrap_or(link.version - 1), self.form(link));
+        let seen = form.version.unwrap_or(link.version - 1);
+        let current = form.counterpart(self.api.code(link), link, &self.zone);
         let (mut form, contested) = form.rebase(current.clone());
         // The form shows a saved target without its UTM parameters. Do the same for a pasted copy, to compare them.
         if form.url.trim() == link.content_or_blank().url.as_str() {
             form.url.clone_from(&current.url);
         }
         // The link already has all that the visitor wants, for example after a double click.
-        if form == current {
+        if matches!(self.change(link, &form, &current), Ok(None)) {
             return Ok(go(self.api, link, SAVED));
         }
         let shown = self.page(link, Some(form), &Look::default()).await?;

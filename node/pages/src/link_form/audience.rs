@@ -1,8 +1,8 @@
 //! Compares the visitors of two rows, by device, language and country.
 
 use super::rules::Row;
-use crate::tags::split_tags;
 use crate::names::{country_code, language_code};
+use crate::tags::split_tags;
 
 /// The operating systems, each with the kinds of devices that run it.
 const SYSTEMS: [(&str, &[&str]); 6] = [

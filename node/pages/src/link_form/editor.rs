@@ -6,9 +6,10 @@ use stint_api::http::html::session::Session;
 use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_api::http::wire::links::CreateLinkRequest;
+use stint_api::http::wire::rules::MAX_RULES;
 use stint_model::domain::permit::Whose;
 
-use super::rules::Row;
+use super::rules::{Row, input_of_row};
 use super::{LinkForm, given, wrong};
 use crate::domain_choice::Choice;
 
@@ -28,6 +29,8 @@ pub(crate) struct Editor {
     pub(crate) is_new: bool,
     /// Whether the edited link, or the original of a duplicate, has a password.
     pub(crate) has_password: bool,
+    /// How many visits have counted for the limit of the edited link, if it has one.
+    pub(crate) used_visits: Option<i64>,
     pub(crate) knows_countries: bool,
     /// The setting `http.redirect_status`.
     pub(crate) default_status: u16,
@@ -49,6 +52,7 @@ impl Editor {
             is_unsaved: false,
             is_new: true,
             has_password: false,
+            used_visits: None,
             knows_countries,
             default_status: api.settings.redirect_status.as_u16(),
             error: None,
@@ -71,12 +75,22 @@ impl Editor {
         let advice = match field {
             "alias" | "other_names" => problem.detail().replace(" alias", " name"),
             "expires_at" if problem.detail().contains("in the past") => {
-                "this time has passed; choose a later one".into()
+                "this time has passed; choose a later one. Or enter below where visitors go afterwards".into()
+            }
+            "rules" => {
+                format!("a link can have {MAX_RULES} other targets, including the one for afterwards; empty one")
             }
             "social" => "this link was made without signing in; duplicate it to give it a preview".into(),
             _ => problem.detail().to_owned(),
         };
-        let input = if field == "social" { "social_title".to_owned() } else { field.replace("social.", "social_") };
+        let input = match field {
+            "social" => "social_title".to_owned(),
+            _ if field.starts_with("rules") => {
+                let index = field.split(['[', ']']).nth(1).and_then(|index| index.parse().ok());
+                self.form.input_of_rule(index.unwrap_or(0)).unwrap_or_else(|| "url".to_owned())
+            }
+            _ => field.replace("social.", "social_"),
+        };
         self.error = Some((input, sentence(&advice)));
         Ok(())
     }
@@ -86,18 +100,28 @@ impl Editor {
         self.error.as_ref().filter(|(wrong, _)| wrong == field).map(|(_, advice)| advice.as_str())
     }
 
-    /// The error message for any input of the rule with this number, counted from 1.
-    pub(crate) fn error_in_row(&self, number: impl std::fmt::Display) -> Option<&str> {
-        let (field, advice) = self.error.as_ref().filter(|(field, _)| field.starts_with("rules"))?;
-        let index = field.split(['[', ']']).nth(1).and_then(|index| index.parse::<usize>().ok()).unwrap_or(0);
-        // Errors count the rows with a target first, and then those that lack it.
-        let (filled, others): (Vec<_>, Vec<_>) =
-            (1..=self.rows.len()).partition(|at| !self.rows[at - 1].url.is_empty());
-        let wrong = filled.into_iter().chain(others).nth(index)?;
-        (wrong.to_string() == number.to_string()).then_some(advice)
+    /// The error message for any input of the row at this index.
+    pub(crate) fn error_in_row(&self, index: usize) -> Option<&str> {
+        self.error_in(&input_of_row(index))
     }
 
-    /// After "More rows": the number of the first empty row, which gets the focus. Otherwise 0.
+    /// The help for "Afterwards, send visitors to".
+    pub(crate) fn help_for_afterwards(&self) -> String {
+        let applies = match (self.is_protected(), !self.form.max_visits.trim().is_empty()) {
+            (true, true) => " The password and the visit limit apply afterwards too.",
+            (true, false) => " The password applies afterwards too.",
+            (false, true) => " The visit limit applies afterwards too.",
+            (false, false) => "",
+        };
+        format!("If this is empty, the link expires after “Works until”.{applies}")
+    }
+
+    /// Whether the link has a password after it is saved.
+    pub(super) const fn is_protected(&self) -> bool {
+        self.form.wants_password() || (self.has_password && self.form.remove_password.is_empty())
+    }
+
+    /// After "Add another row": the number of the first empty row, which gets the focus. Otherwise 0.
     pub(crate) fn next_row(&self) -> usize {
         if self.form.more == "rules" { self.rows.len().min(self.form.used_rows().len() + 1) } else { 0 }
     }
@@ -107,7 +131,7 @@ impl Editor {
         !self.form.has_times() && !self.is_unsaved && self.form.more.is_empty()
     }
 
-    /// What hides the rule at this index.
+    /// The note on the times of the row at this index.
     pub(crate) fn note_on_row(&self, index: usize) -> Option<String> {
         self.form.note_on_row(&self.rows, index, &self.zone).map(|advice| sentence(&advice))
     }
@@ -135,7 +159,8 @@ impl Editor {
         let form = &self.form;
         let options = [
             ("the start", !form.valid_from.is_empty()),
-            ("the expiry", !form.expires_at.is_empty()),
+            ("the expiry", !form.expires_at.is_empty() && form.address().is_empty()),
+            ("the end with its address for afterwards", !form.address().is_empty()),
             ("the visit limit", !form.max_visits.is_empty()),
             ("the preview in chats", self.shows_social()),
             ("the other targets", !form.filled_rows().is_empty()),
@@ -157,6 +182,7 @@ impl Editor {
             ("campaign", form.campaign().iter().any(|value| !value.is_empty())),
             ("start", any(&[&form.valid_from, &form.valid_time])),
             ("expiry", any(&[&form.expires_at, &form.expires_time])),
+            ("address for afterwards", !form.address().is_empty()),
             ("visit limit", any(&[&form.max_visits])),
             ("password", form.wants_password() || self.needs_password()),
             ("preview in chats", self.shows_social()),
@@ -168,19 +194,14 @@ impl Editor {
     }
 
     /// Whether the fields for the social preview are in use.
-    pub(crate) fn shows_social(&self) -> bool {
+    fn shows_social(&self) -> bool {
         [&self.form.social_title, &self.form.social_description, &self.form.social_image]
             .iter()
             .any(|text| !text.is_empty())
     }
 
-    /// Whether to expand the section with the redirect rules.
-    pub(crate) fn shows_rules(&self) -> bool {
-        self.form.more == "rules" || self.rows.iter().any(|row| !row.url.is_empty() || row.is_begun())
-    }
-
     /// Whether to expand the options: the user has filled in more than the target, or has asked for more fields.
     pub(crate) fn shows_options(&self) -> bool {
-        !self.filled_options().is_empty() || self.shows_rules() || !self.form.more.is_empty()
+        !self.filled_options().is_empty() || self.other_targets().is_open || !self.form.more.is_empty()
     }
 }

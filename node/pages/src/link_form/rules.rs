@@ -1,13 +1,15 @@
 //! The rows of the form that send some visitors to another target.
 
+use jiff::tz::TimeZone;
 use stint_api::http::error::Problem;
+use stint_api::http::html::zone::Zone;
 use stint_api::http::wire::rules::{MAX_RULES, RuleBody};
 use stint_model::domain::redirect::Rule;
 
 use super::times::Moment;
-use super::{LinkForm, campaign, given, unwrapped, wrong};
-use crate::tags::split_tags;
+use super::{LinkForm, given, unwrapped, wrong};
 use crate::names::{country_code, language_code};
+use crate::tags::split_tags;
 
 const DEVICES: [(&str, &str); 11] = [
     ("", "Any device"),
@@ -22,10 +24,10 @@ const DEVICES: [(&str, &str); 11] = [
     ("chromeos", "Chromebook"),
     ("tv", "TV"),
 ];
-/// The devices for which the form has a row from the start.
-const OFFERED: [&str; 2] = ["ios", "android"];
+/// The devices for which forms of earlier releases send an empty row that nobody has touched.
+const PRESELECTED: [&str; 2] = ["ios", "android"];
 
-/// One rule. Its lists are separated by commas.
+/// One rule. Its lists are separated by commas. Open forms hold a hash of its `Debug` output, so keep that the same.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) url: String,
@@ -52,13 +54,28 @@ impl Row {
 
     /// Whether the user has entered a condition in this row, but no target.
     pub(super) fn is_begun(&self) -> bool {
-        let is_as_offered = self.devices.is_empty() || OFFERED.contains(&&*self.devices);
-        let has_more = !self.languages.is_empty() || !self.countries.is_empty() || self.has_times();
-        self.url.is_empty() && (has_more || !is_as_offered)
+        self.url.is_empty() && self.has_conditions()
     }
 
     fn has_conditions(&self) -> bool {
-        [&self.devices, &self.languages, &self.countries, &self.from, &self.until].iter().any(|it| !it.is_empty())
+        self.has_audience() || self.has_times()
+    }
+
+    fn has_audience(&self) -> bool {
+        !self.devices.is_empty() || !self.languages.is_empty() || !self.countries.is_empty()
+    }
+
+    pub(crate) const fn has_times(&self) -> bool {
+        !self.from.is_empty() || !self.until.is_empty()
+    }
+
+    /// Whether the row takes all visitors from its start on, for good.
+    pub(super) fn has_only_start(&self) -> bool {
+        !self.from.is_empty() && self.until.is_empty() && !self.has_audience()
+    }
+
+    fn is_preselected(&self) -> bool {
+        PRESELECTED.into_iter().any(|device| *self == Self { devices: device.to_owned(), ..Self::default() })
     }
 }
 
@@ -66,7 +83,7 @@ impl LinkForm {
     pub(super) fn rows(&self) -> Vec<Row> {
         let row = |at: usize| {
             let cell = |column: &[String]| column.get(at).map_or("", |cell| cell.trim()).to_owned();
-            Row {
+            let row = Row {
                 url: unwrapped(&cell(&self.rule_url)).to_owned(),
                 devices: cell(&self.rule_devices),
                 languages: cell(&self.rule_languages),
@@ -83,26 +100,26 @@ impl LinkForm {
                     self.rule_local_until.get(at),
                     &cell(&self.rule_until_time),
                 ),
-            }
+            };
+            if self.afterwards.is_empty() && row.is_preselected() { Row::default() } else { row }
         };
-        // The page has one more row than the limit. Keep all, so that validation refuses too many rules.
+        // Keep one more row than the limit, so that validation refuses too many rules.
         (0..self.rule_url.len().min(MAX_RULES + 1)).map(row).collect()
+    }
+
+    /// A row's time in RFC 3339, or as it was typed if it can't be read. `exact` is the stored time.
+    fn edited_time(&self, moment: Moment, exact: String, day: Option<&String>, time: &str) -> String {
+        let Some(day) = day.map(|day| day.trim()) else { return exact };
+        let (day, time) = day.split_once('T').unwrap_or((day, time));
+        let zone = Zone(TimeZone::UTC).unless(&self.zone).ok();
+        match zone.and_then(|zone| moment.read(day, time, exact.parse().ok(), &zone).ok()) {
+            Some(read) => read.map_or_else(String::new, |read| read.to_string()),
+            None => format!("{day}T{time}").trim_end_matches('T').to_owned(),
+        }
     }
 
     pub(super) fn filled_rows(&self) -> Vec<Row> {
         self.rows().into_iter().filter(|row| !row.url.is_empty()).collect()
-    }
-
-    /// The rules to save when the link's target changes from `old` to `new`. Their targets get the UTM parameters of
-    /// `new`, unless `rules_as_typed` is set.
-    pub(super) fn rows_to_save(&self, old: &str, new: &str) -> Vec<Row> {
-        let (mut rows, (_, old), (_, new)) = (self.filled_rows(), campaign::split(old), campaign::split(new));
-        if self.rules_as_typed.is_empty() {
-            for row in &mut rows {
-                row.url = campaign::follow(&row.url, &old, &new);
-            }
-        }
-        rows
     }
 
     pub(super) fn set_rows(&mut self, rows: Vec<Row>) {
@@ -121,29 +138,33 @@ impl LinkForm {
         self.rows().into_iter().filter(|row| !row.url.is_empty() || row.is_begun()).collect()
     }
 
-    /// Whether the page has room for its empty row above the others.
-    pub(crate) fn offers_first_row(&self) -> bool {
-        self.used_rows().len() < MAX_RULES
-    }
-
-    /// The numbered rows to show: the used ones, and some empty ones to fill in.
+    /// The numbered rows to show: the used ones, and an empty one if the link can have another rule.
     pub(super) fn offered_rows(&self) -> Vec<Row> {
         let mut rows = self.used_rows();
-        let phones = OFFERED.into_iter().filter(|device| rows.iter().all(|row| row.devices != *device));
-        let empty: Vec<_> = phones.chain(["", ""]).map(|it| Row { devices: it.to_owned(), ..Row::default() }).collect();
-        rows.extend(empty.into_iter().take(MAX_RULES.saturating_sub(rows.len())));
+        if rows.len() + usize::from(!self.address().is_empty()) < MAX_RULES {
+            rows.push(Row::default());
+        }
         rows
+    }
+
+    /// The name of the input for the target of the rule that is saved at `index`.
+    pub(super) fn input_of_rule(&self, index: usize) -> Option<String> {
+        let address = if self.address().is_empty() { None } else { Some("afterwards".to_owned()) };
+        let rows = self.used_rows().into_iter().enumerate().filter(|(_, row)| !row.url.is_empty());
+        address.into_iter().chain(rows.map(|(at, _)| input_of_row(at))).nth(index)
     }
 
     /// Refuses a new row that lacks its target. Emptying the target of an earlier row removes it.
     pub(super) fn check_rows(&self, before: &Self) -> Result<(), Problem> {
         let earlier: Vec<Row> = before.rows().into_iter().map(|row| Row { url: String::new(), ..row }).collect();
-        let unfinished = self.rows().into_iter().filter(Row::is_begun).position(|row| !earlier.contains(&row));
-        unfinished.map_or(Ok(()), |at| {
-            let field = format!("rules[{}].url", self.filled_rows().len() + at);
-            Err(wrong(&field, "enter where these visitors go, or empty the row"))
-        })
+        let unfinished = self.used_rows().iter().position(|row| row.is_begun() && !earlier.contains(row));
+        unfinished.map_or(Ok(()), |at| Err(wrong(&input_of_row(at), "enter where these visitors go, or empty the row")))
     }
+}
+
+/// The name of the input for the target of the row at `index`, at which the row's errors are shown.
+pub(super) fn input_of_row(index: usize) -> String {
+    format!("target-{}", index + 1)
 }
 
 /// The rules for the rows that have a target.

@@ -1,4 +1,4 @@
-//! The times of the form's rules, such as "after this date, send visitors here", and what would hide such a rule.
+//! Checks the times of the form's rows, and explains where they clash with each other or with "Works until".
 
 use jiff::tz::TimeZone;
 use stint_api::http::error::Problem;
@@ -6,24 +6,34 @@ use stint_api::http::html::zone::Zone;
 use stint_model::domain::link::Link;
 use stint_model::domain::timestamp::UnixMs;
 
-use super::rules::Row;
-use super::times::Moment;
+use super::rules::{Row, input_of_row};
+use super::times::{Moment, in_words};
 use super::{LinkForm, wrong};
 
-/// Why visitors who fit a row don't get its target.
-enum Hidden {
+/// Why a row may not do what the user expects.
+enum Clash {
     /// The link has expired by the time that the row begins.
     Expiry,
+    /// The address for afterwards takes all visitors by the time that the row begins.
+    Afterwards,
+    /// The row takes all visitors from this time on, so a later "Works until" extends nothing.
+    EndsEarlier(String),
     /// The earlier row with this number takes all of them.
     ByRow(usize),
     /// The earlier row with this number goes on after this row has begun, and keeps some of them.
     PartlyByRow(usize),
 }
 
-impl Hidden {
+impl Clash {
     fn advice(&self) -> String {
         match self {
             Self::Expiry => "the link expires before this row begins; empty “Works until” and “End time”".to_owned(),
+            Self::Afterwards => {
+                "“Afterwards, send visitors to” takes all visitors before this row begins; let the row begin before “Works until” ends".to_owned()
+            }
+            Self::EndsEarlier(start) => {
+                format!("this row replaces the usual target from {start} on, before “Works until” ends; to keep the usual target until then, empty this row’s target")
+            }
             Self::ByRow(number) => {
                 format!("row {number} comes first and takes all these visitors; let it end before this row begins")
             }
@@ -44,10 +54,6 @@ impl Row {
 
     pub(crate) fn local_until(&self, zone: &Zone) -> (String, String) {
         fields(Moment::End, &self.until, zone)
-    }
-
-    pub(crate) const fn has_times(&self) -> bool {
-        !self.from.is_empty() || !self.until.is_empty()
     }
 
     fn start(&self) -> UnixMs {
@@ -74,63 +80,50 @@ impl Row {
     }
 }
 
-/// What hides each of a link's rules, with the number of its row.
+/// The notes on a link's rows, each with its row's number.
 pub(crate) fn notes_on_rows(link: &Link) -> Vec<(usize, String)> {
     let utc = Zone(TimeZone::UTC);
     LinkForm::of(String::new(), link, &utc).notes_on_rows(&utc)
 }
 
 impl LinkForm {
-    /// A rule's time. `exact` stays unless its fields were edited, because they have no seconds, and can't tell the two
-    /// hours apart that have the same name when summer time ends.
-    pub(super) fn edited_time(&self, moment: Moment, exact: String, day: Option<&String>, time: &str) -> String {
-        let Some(day) = day.map(|day| day.trim()) else { return exact };
-        let (day, time) = day.split_once('T').unwrap_or((day, time));
-        let as_typed = || format!("{day}T{time}").trim_end_matches('T').to_owned();
-        let Ok(zone) = Zone(TimeZone::UTC).unless(&self.zone) else { return as_typed() };
-        if let Ok(stored) = exact.parse() {
-            let (shown_day, shown_time) = moment.fields(Some(stored), &zone);
-            if day == shown_day && (time == shown_time || time == zone.at(stored).strftime("%H:%M").to_string()) {
-                return exact;
-            }
-        }
-        moment.read(day, time, &zone).map_or_else(|_| as_typed(), Option::unwrap_or_default)
-    }
-
     /// Whether any field has a time, whose meaning would change with the zone.
     pub(crate) fn has_times(&self) -> bool {
         !self.valid_from.is_empty() || !self.expires_at.is_empty() || self.rows().iter().any(Row::has_times)
     }
 
     /// Refuses wrong times, and a row with new conditions that could never apply. Other rows only get a note.
-    pub(super) fn check_schedule(&self, before: &Self, zone: &Zone) -> Result<(), Problem> {
+    pub(super) fn check_times_of_rows(&self, before: &Self, zone: &Zone) -> Result<(), Problem> {
         let earlier = before.filled_rows();
         let rows = self.used_rows();
-        for (rule, (index, row)) in rows.iter().enumerate().filter(|(_, row)| !row.url.is_empty()).enumerate() {
-            let refuse = |advice: &str| Err(wrong(&format!("rules[{rule}].from"), advice));
+        for (index, row) in rows.iter().enumerate().filter(|(_, row)| !row.url.is_empty()) {
+            let refuse = |advice: &str| Err(wrong(&input_of_row(index), advice));
             if [&row.from, &row.until].iter().any(|time| time.starts_with('T')) {
                 return refuse("choose a day too, or remove the time");
             }
             if [&row.from, &row.until].iter().any(|time| !time.is_empty() && time.parse::<UnixMs>().is_err()) {
                 return refuse("choose a day between the years 1970 and 9998, and a time zone from the list");
             }
-            if row.start() >= row.end() {
+            if !row.from.is_empty() && !row.until.is_empty() && row.start() >= row.end() {
                 return refuse("choose an end after the start");
             }
             let twins = |rows: &[Row]| {
                 rows.iter().filter(|other| !other.url.is_empty() && other.has_conditions_of(row)).count()
             };
             let is_new = twins(&rows[..=index]) > twins(&earlier);
-            if is_new && let Some(hidden @ (Hidden::Expiry | Hidden::ByRow(_))) = self.hidden(&rows, index, zone) {
-                return refuse(&hidden.advice());
+            if is_new
+                && let Some(clash @ (Clash::Expiry | Clash::Afterwards | Clash::ByRow(_))) =
+                    self.clash(&rows, index, zone)
+            {
+                return refuse(&clash.advice());
             }
         }
         Ok(())
     }
 
-    /// A note for the row at `index`, if the expiry or an earlier row hides it, and times are involved.
+    /// A note for the row at `index`, if its times clash with "Works until" or an earlier row.
     pub(super) fn note_on_row(&self, rows: &[Row], index: usize, zone: &Zone) -> Option<String> {
-        self.hidden(rows, index, zone).map(|hidden| hidden.advice())
+        self.clash(rows, index, zone).map(|clash| clash.advice())
     }
 
     /// All such notes, each with its row's number.
@@ -139,11 +132,11 @@ impl LinkForm {
         (0..rows.len()).filter_map(|index| Some((index + 1, self.note_on_row(&rows, index, zone)?))).collect()
     }
 
-    fn hidden(&self, rows: &[Row], index: usize, zone: &Zone) -> Option<Hidden> {
+    fn clash(&self, rows: &[Row], index: usize, zone: &Zone) -> Option<Clash> {
         let row = rows.get(index).filter(|row| !row.url.is_empty())?;
-        let expiry = Moment::End.read(&self.expires_at, &self.expires_time, zone).ok().flatten();
-        if expiry.and_then(|expiry| expiry.parse::<UnixMs>().ok()).is_some_and(|expiry| expiry <= row.start()) {
-            return Some(Hidden::Expiry);
+        let end = self.ending().moment(zone).ok().flatten();
+        if end.is_some_and(|end| end <= row.start()) {
+            return Some(if self.address().is_empty() { Clash::Expiry } else { Clash::Afterwards });
         }
         let first = |hides: fn(&Row, &Row) -> bool| {
             Some(
@@ -153,7 +146,14 @@ impl LinkForm {
                     + 1,
             )
         };
-        first(Row::covers).map(Hidden::ByRow).or_else(|| first(Row::outlasts_start_of).map(Hidden::PartlyByRow))
+        if let Some(number) = first(Row::covers) {
+            return Some(Clash::ByRow(number));
+        }
+        if end.is_some() && row.has_only_start() {
+            let (day, time) = row.local_from(zone);
+            return Some(Clash::EndsEarlier(in_words(&day, &time)));
+        }
+        first(Row::outlasts_start_of).map(Clash::PartlyByRow)
     }
 }
 

@@ -38,19 +38,43 @@ fn the_page_has_an_input_for_every_field_of_the_form() {
 
 #[test]
 fn only_fields_that_were_edited_are_changed() {
-    let before = form_of(LinkContent::example());
+    let content = LinkContent::example();
+    let before = form_of(content.clone());
+    let change = |form: LinkForm| form.change(&before, &content, &berlin());
     let mut shown = before.clone();
     shown.set_rows(before.offered_rows());
-    let same = shown.change(&before, &berlin()).unwrap();
-    assert_eq!(format!("{same:?}"), format!("{:?}", UpdateLinkRequest::default()));
+    assert_eq!(format!("{:?}", change(shown).unwrap()), format!("{:?}", UpdateLinkRequest::default()));
     let (title, tags, max_visits) = (String::new(), "b,c ,".to_owned(), "9".to_owned());
-    let changed = LinkForm { title, tags, max_visits, ..before.clone() }.change(&before, &berlin()).unwrap();
+    let changed = change(LinkForm { title, tags, max_visits, ..before.clone() }).unwrap();
     assert_eq!((changed.title, changed.max_visits), (Some(None), Some(Some(9))));
     assert_eq!(changed.tags, Some(Some(vec!["b".to_owned(), "c".to_owned()])));
     let emptied = LinkForm { expires_at: String::new(), expires_time: String::new(), ..before.clone() };
-    assert_eq!(emptied.change(&before, &berlin()).unwrap().expires_at, Some(None));
-    let wrong = LinkForm { max_visits: "many".to_owned(), ..before.clone() }.change(&before, &berlin()).unwrap_err();
+    assert_eq!(change(emptied).unwrap().expires_at, Some(None));
+    let wrong = change(LinkForm { max_visits: "many".to_owned(), ..before.clone() }).unwrap_err();
     assert_eq!(wrong.invalid_field(), Some("max_visits"));
+}
+
+#[test]
+fn the_address_for_afterwards_begins_when_the_day_is_over_and_is_shown_with_that_day() {
+    for (zone, day, time, start) in [
+        ("Europe/Berlin", "2030-02-28", "", "2030-02-28T23:00:00.000Z"),
+        ("Europe/Berlin", "2030-02-28", "18:30", "2030-02-28T17:30:00.000Z"),
+        // This day has only 23 hours.
+        ("Europe/Berlin", "2030-03-31", "", "2030-03-31T22:00:00.000Z"),
+        // The next day begins at 01:00.
+        ("America/Sao_Paulo", "2018-11-03", "", "2018-11-04T03:00:00.000Z"),
+    ] {
+        let zone = Zone(time_zone::find(zone).unwrap());
+        let typed = Ending { day: day.into(), time: time.into(), exact: None, address: "b.example".into() };
+        let stored = ending::join(&typed, Vec::new(), &zone).unwrap();
+        assert_eq!((stored.expires_at, &*stored.rules[0].from), (None, start));
+        let (shown, rows) = ending::split(stored, &zone);
+        assert_eq!((&*shown.day, &*shown.time, &*shown.address, rows.len()), (day, time, "b.example", 0));
+
+        // With 00:00, the offer ends when that day begins.
+        let earlier = Ending { time: "00:00".into(), ..shown }.moment(&zone).unwrap().unwrap();
+        assert_eq!(zone.at(earlier).datetime().to_string(), format!("{day}T00:00:00"));
+    }
 }
 
 #[test]
@@ -60,7 +84,7 @@ fn times_are_in_the_visitors_zone_and_a_day_without_one_is_whole() {
     let end = |text: &str| Moment::End.fields(text.parse().ok(), &berlin());
     assert_eq!(end("2030-12-24T22:59:59.999Z"), ("2030-12-24".to_owned(), String::new()));
     assert_eq!(end("2030-12-24T23:15:07Z"), ("2030-12-25".to_owned(), "00:15".to_owned()));
-    assert_eq!(Moment::End.read("", "10:00", &berlin()).unwrap_err().invalid_field(), Some("expires_at"));
+    assert_eq!(Moment::End.read("", "10:00", None, &berlin()).unwrap_err().invalid_field(), Some("expires_at"));
 }
 
 #[test]
@@ -92,8 +116,13 @@ fn rows_without_a_target_are_left_out_and_names_become_codes() {
 fn a_new_row_needs_a_target_and_an_earlier_one_goes_without_it() {
     let form = |fields: &str| serde_html_form::from_str::<LinkForm>(fields).unwrap();
     let emptied = form("url=a.example&rule_url=&rule_countries=DE");
-    assert_eq!(emptied.creation(&berlin()).err().unwrap().invalid_field(), Some("rules[0].url"));
-    let removed = emptied.change(&form("url=a.example&rule_url=b.example&rule_countries=DE"), &berlin()).unwrap();
+    assert_eq!(emptied.creation(&berlin()).err().unwrap().invalid_field(), Some("target-1"));
+    let for_phones = form("url=a.example&afterwards=&rule_url=&rule_devices=ios");
+    assert_eq!(for_phones.creation(&berlin()).err().unwrap().invalid_field(), Some("target-1"));
+    let content = LinkContent::example();
+    let before = form_of(content.clone());
+    let removed =
+        LinkForm { rule_url: vec![String::new()], ..before.clone() }.change(&before, &content, &berlin()).unwrap();
     assert!(removed.rules.flatten().unwrap().is_empty());
 }
 

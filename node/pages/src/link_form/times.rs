@@ -1,45 +1,85 @@
-//! The start and the end of a link, each as a day and a time in the visitor's zone.
+//! Converts between a stored time and its two fields: a day and a time in the visitor's zone.
 
-use jiff::civil::{Date, Time};
+use jiff::Zoned;
+use jiff::civil::{Date, DateTime, Time};
 use stint_api::http::error::Problem;
 use stint_api::http::html::zone::Zone;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::wrong;
 
-/// The start or the end of a link's validity. A date without a time means 00:00 for `Start`, and 23:59:59.999 for
-/// `End`.
+const END_OF_DAY: Time = Time::constant(23, 59, 59, 999_000_000);
+
+/// What a time is for. This decides what a day without a time means.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Moment {
+    /// The start of a link or a row: 00:00.
     Start,
+    /// An expiry, or the end of a row: 23:59:59.999.
     End,
+    /// The start of the rule that follows the day: the next midnight.
+    Afterwards,
 }
 
 impl Moment {
-    const fn field_and_usual_time(self) -> (&'static str, Time) {
-        match self {
-            Self::Start => ("valid_from", Time::midnight()),
-            Self::End => ("expires_at", Time::constant(23, 59, 59, 999_000_000)),
-        }
-    }
-
     /// The values of the fields for the day and the time.
     pub(super) fn fields(self, moment: Option<UnixMs>, zone: &Zone) -> (String, String) {
         let Some(local) = moment.map(|moment| zone.at(moment)) else { return Default::default() };
-        let is_usual = local.time() == self.field_and_usual_time().1;
-        (local.date().to_string(), if is_usual { String::new() } else { local.strftime("%H:%M").to_string() })
+        let whole_day = match self {
+            Self::Start if local.time() == Time::midnight() => Some(local.date()),
+            Self::End if local.time() == END_OF_DAY => Some(local.date()),
+            // Where summer time begins at midnight, that day starts at 01:00.
+            Self::Afterwards if local.start_of_day().is_ok_and(|start| start == local) => local.date().yesterday().ok(),
+            _ => None,
+        };
+        whole_day.map_or_else(|| day_and_time(&local), |day| (day.to_string(), String::new()))
     }
 
-    /// Converts the inputs for the day and the time to RFC 3339. `None` if both are empty.
-    pub(super) fn read(self, day: &str, time: &str, zone: &Zone) -> Result<Option<String>, Problem> {
-        let ((field, usual), day, time) = (self.field_and_usual_time(), day.trim(), time.trim());
-        if day.is_empty() {
-            return if time.is_empty() { Ok(None) } else { Err(wrong(field, "choose a day too, or remove the time")) };
+    /// The time in the two fields. `None` if both are empty.
+    ///
+    /// While they still show the stored time `exact`, that is the result. The fields have no seconds, and can't tell
+    /// the two hours apart that have the same name when summer time ends.
+    pub(super) fn read(
+        self,
+        day: &str,
+        time: &str,
+        exact: Option<UnixMs>,
+        zone: &Zone,
+    ) -> Result<Option<UnixMs>, Problem> {
+        let typed = (day.trim().to_owned(), time.trim().to_owned());
+        if typed == self.fields(exact, zone) || exact.is_some_and(|exact| typed == day_and_time(&zone.at(exact))) {
+            return Ok(exact);
         }
-        let day: Date = day.parse().map_err(|_| wrong(field, "choose a day, such as 2030-01-31"))?;
-        let time = if time.is_empty() { Ok(usual) } else { time.parse::<Time>() };
-        let local = day.to_datetime(time.map_err(|_| wrong(field, "choose a time, such as 18:30"))?);
-        let moment = zone.0.to_timestamp(local).ok().and_then(|it| UnixMs::new(it.as_millisecond()).ok());
-        Ok(Some(moment.ok_or_else(|| wrong(field, "choose a day between the years 1970 and 9998"))?.to_string()))
+        let (day, time) = typed;
+        let refuse = |advice| wrong(if matches!(self, Self::Start) { "valid_from" } else { "expires_at" }, advice);
+        if day.is_empty() {
+            return if time.is_empty() { Ok(None) } else { Err(refuse("choose a day too, or remove the time")) };
+        }
+        let day: Date = day.parse().map_err(|_| refuse("choose a day, such as 2030-01-31"))?;
+        let local = if time.is_empty() {
+            self.without_time(day)
+        } else {
+            Some(day.to_datetime(time.parse().map_err(|_| refuse("choose a time, such as 18:30"))?))
+        };
+        let moment = local.and_then(|local| UnixMs::new(zone.0.to_timestamp(local).ok()?.as_millisecond()).ok());
+        moment.map(Some).ok_or_else(|| refuse("choose a day between the years 1970 and 9998"))
     }
+
+    fn without_time(self, day: Date) -> Option<DateTime> {
+        match self {
+            Self::Start => Some(day.into()),
+            Self::End => Some(day.to_datetime(END_OF_DAY)),
+            Self::Afterwards => day.tomorrow().ok().map(DateTime::from),
+        }
+    }
+}
+
+/// The two fields in words, such as `1 Mar 2030, 18:30`. What can't be read stays as it was typed.
+pub(super) fn in_words(day: &str, time: &str) -> String {
+    let day = day.parse::<Date>().map_or_else(|_| day.to_owned(), |day| day.strftime("%-d %b %Y").to_string());
+    if day.is_empty() || time.is_empty() { day + time } else { format!("{day}, {time}") }
+}
+
+fn day_and_time(local: &Zoned) -> (String, String) {
+    (local.date().to_string(), local.strftime("%H:%M").to_string())
 }

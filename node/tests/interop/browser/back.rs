@@ -19,10 +19,8 @@ async fn after_back_a_target_for_android_stays_one() {
     node.client().create(&link(None, Some("app"), "web")).await;
     let browser = signed_in(&node, "/ui/links/app/settings").await;
     browser.press("Other targets by device, language, country or time").await;
-    browser
-        .click("//fieldset[.//option[@value='android'][@selected]][contains(@class, 'rule')]//input[@name='rule_url']")
-        .await;
-    browser.type_keys("https://example.com/android").await;
+    browser.click("//option[@value='android']").await;
+    browser.fill("Other target", "https://example.com/android").await;
     browser.press("Save").await;
     browser.sees("Saved").await;
     let saved = node.client().get("/api/v1/links/app").await.json();

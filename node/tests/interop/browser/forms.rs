@@ -39,7 +39,7 @@ async fn a_duplicate_keeps_a_pasted_campaign_names_what_it_copies_and_needs_a_pa
         json!([copy["url"], copy["rules"][0]["url"], copy["has_password"]]),
         json!([url, "https://example.com/de?utm_campaign=summer", true])
     );
-    assert_eq!(browser.end(&["/ui/new"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/create"]).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -48,6 +48,7 @@ async fn a_pasted_list_is_imported_without_the_forms_options_only_on_request() {
     let browser = signed_in(&node, "/ui/new").await;
     browser.fill("Target", "https://a.example/ https://b.example/").await;
     browser.fill("Tags", "sale").await;
+    browser.press("Password and visit limit").await;
     browser.fill("Password", "sesame").await;
     browser.run("document.getElementById('expires_at').value = '2040-01-01'", &[]).await;
     browser.press("Shorten").await;
@@ -55,7 +56,7 @@ async fn a_pasted_list_is_imported_without_the_forms_options_only_on_request() {
     browser.press("Import without options").await;
     browser.press("Import 2 links").await;
     browser.sees("Imported 2 links").await;
-    assert_eq!(browser.end(&["/ui/new"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/create"]).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -69,11 +70,13 @@ async fn save_stays_in_view_on_a_phone_and_the_redirect_has_its_own_heading() {
     browser.devtools("Emulation.setDeviceMetricsOverride", &screen).await;
     for (page, label) in [("/ui/links/sale/settings", "Save"), ("/ui/new?duplicate=sale", "Create link")] {
         browser.open(page).await;
+        browser.press("Password and visit limit").await;
+        browser.press("Redirect").await;
         let button = browser.find(&format!("//button[.='{label}']")).await;
         for field in ["url", "password", "target-1", "redirect_status"] {
             assert_eq!(browser.run(IS_IN_VIEW, &[json!(field), button.clone()]).await, true, "{label} at {field}");
         }
-        browser.find("//fieldset[legend='Redirect'][.//*[@name='forward_path']]//*[@id='redirect_status']").await;
+        browser.find("//details[@id='redirect'][.//*[@name='forward_path']]//*[@id='redirect_status']").await;
     }
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }
@@ -116,5 +119,5 @@ async fn on_a_laptop_the_form_suggests_tags_shows_its_button_and_guards_unsaved_
         browser.find(shown).await;
         assert_eq!(asks().await, is_unsaved);
     }
-    assert_eq!(browser.end(&["/settings"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/edit"]).await, [""; 0]);
 }

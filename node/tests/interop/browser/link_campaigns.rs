@@ -2,16 +2,17 @@
 
 use serde_json::json;
 
+use super::quick_work::fill_by_id;
 use crate::chromium::Chromium;
 use crate::support::statistics::wait_for_visits;
 use crate::support::{Client, TestNode};
 
-const IPHONE: (&str, &str) = (
+pub(super) const IPHONE: (&str, &str) = (
     "user-agent",
     "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/18.0 \
      Mobile/15E148 Safari/604.1",
 );
-const ANDROID: (&str, &str) = (
+pub(super) const ANDROID: (&str, &str) = (
     "user-agent",
     "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Mobile Safari/537.36",
 );
@@ -32,13 +33,20 @@ async fn the_form_gives_every_target_the_campaign_and_a_pasted_one_replaces_it()
     let browser = Chromium::start(&node.node.public_url).await;
     browser.open("/login?next=/ui/new").await;
     browser.sign_in(&node.key).await;
+    browser.press("Campaign").await;
     let texts = [("Name", "sale"), ("Campaign name", "autumn"), ("Source", "mail")];
     for (label, text) in [("Target", "<https://example.com/a>")].into_iter().chain(texts) {
         browser.fill(label, text).await;
     }
-    let rows = json!({ "target-1": "https://example.com/ios#top", "target-2": "market://details?id=a",
-        "target-3": "example.com/de?utm_source=post", "languages-3": "German" });
-    browser.run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[rows]).await;
+    browser.press("Other targets by device, language, country or time").await;
+    for row in [
+        json!({ "devices-1": "ios", "target-1": "https://example.com/ios#top" }),
+        json!({ "devices-2": "android", "target-2": "market://details?id=a" }),
+        json!({ "languages-3": "German", "target-3": "example.com/de?utm_source=post" }),
+    ] {
+        fill_by_id(&browser, row).await;
+        browser.press("Add another row").await;
+    }
     browser.press("Create link").await;
     browser.sees("Your short link is ready").await;
     let autumn = [

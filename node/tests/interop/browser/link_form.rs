@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use super::quick_work::{fill_by_id, signed_in};
 use crate::chromium::Chromium;
 use crate::support::{Browser, TestNode, eventually};
 
@@ -19,17 +20,20 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
         browser.press("Links").await;
         browser.fill("Target", "https://example.com/sale?a=%2f").await;
         browser.press_by_keyboard("More options").await;
+        browser.press("Other targets by device, language, country or time").await;
+        fill_by_id(&browser, json!({ "devices-1": "ios", "target-1": "https://example.com/iphone" })).await;
+        browser.press("Add another row").await;
+        browser.find("//*[@id='target-2']").await;
+        browser.press("Campaign").await;
+        browser.press("Password and visit limit").await;
         let texts =
             [("Name", name), ("Title", "Sale"), ("Tags", "a, b"), ("Campaign name", "Früh 26"), ("Visit limit", "7")];
         for (label, text) in texts.into_iter().chain([("Password", "sesame")]) {
             browser.fill(label, text).await;
         }
-        browser.press("Other targets by device, language, country or time").await;
         let values = json!({ "expires_at": "2031-02-03", "expires_time": "08:30", "valid_from": "2020-01-01",
-            "target-1": "https://example.com/iphone", "target-3": "https://example.com/at", "countries-3": "Austria" });
-        browser
-            .run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[values])
-            .await;
+            "target-2": "https://example.com/at", "countries-2": "Austria" });
+        fill_by_id(&browser, values).await;
         browser.press_by_keyboard("Create link").await;
         browser.sees("Your short link is ready").await;
         let path = format!("/api/v1/links/{name}");
@@ -59,6 +63,39 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
 }
 
 #[tokio::test]
+async fn a_new_form_fits_on_two_phone_screens_and_no_folded_field_blocks_it_silently() {
+    let node = TestNode::start().await;
+    let browser = signed_in(&node, "/ui/new").await;
+    let screen = json!({ "width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": true });
+    browser.devtools("Emulation.setDeviceMetricsOverride", &screen).await;
+    browser.press("Campaign").await;
+    browser.fill("Source", "poster").await;
+    browser.press("Campaign").await;
+    browser.sees("Source: poster").await;
+    browser.fill("Target", "https://example.com/").await;
+    browser.press("Create link").await;
+    browser.sees("Your short link is ready").await;
+
+    browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": true })).await;
+    browser.open("/ui/new").await;
+    let height = browser.run("return document.documentElement.scrollHeight", &[]).await;
+    assert!(height.as_u64().unwrap() <= 2 * 844, "{height}");
+    browser.fill("Target", "https://example.com/").await;
+    browser.press("Password and visit limit").await;
+    browser.fill("Visit limit", "0").await;
+    browser.press("Password and visit limit").await;
+    browser.press("Create link").await;
+    assert_eq!(browser.run("return document.activeElement.id", &[]).await, "max_visits");
+    // The field stays while it is corrected. The first keys are End and Backspace.
+    for key in ["\u{e010}\u{e003}", "5", "0"] {
+        browser.type_keys(key).await;
+    }
+    browser.press("Create link").await;
+    browser.sees("0 of 50 visits").await;
+    assert_eq!(browser.end(&[]).await, [""; 0]);
+}
+
+#[tokio::test]
 async fn the_teams_colour_is_the_one_in_the_field_even_if_it_was_not_drawn() {
     let node = TestNode::start().await;
     node.client().create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
@@ -83,6 +120,8 @@ async fn a_form_outlasts_its_session_without_javascript_and_asks_for_the_passwor
     browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": true })).await;
     browser.open("/login?next=/ui/new").await;
     browser.sign_in(&node.key).await;
+    browser.press("Notes").await;
+    browser.press("Password and visit limit").await;
     let notes = "First \"line\"\n<second>";
     for (label, text) in
         [("Target", "https://example.com/"), ("Name", "sale"), ("Notes", notes), ("Password", "sesame")]
@@ -105,5 +144,5 @@ async fn a_form_outlasts_its_session_without_javascript_and_asks_for_the_passwor
     browser.sees("Your short link is ready").await;
     assert_eq!(node.client().get("/api/v1/links/sale").await.json()["notes"], notes);
     assert_eq!(node.visitor().get_with("/sale", &[("x-link-password", "sesame")]).await.status, 302);
-    assert_eq!(browser.end(&["/ui/new"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/create"]).await, [""; 0]);
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use super::quick_work::signed_in;
+use super::quick_work::{fill_by_id, signed_in};
 use crate::chromium::Chromium;
 use crate::support::{TcpProxy, TestNode};
 
@@ -77,14 +77,12 @@ async fn a_target_for_after_a_date_is_set_in_the_forms_zone_unless_something_hid
     browser.open("/ui/links").await;
     browser.open("/ui/links/offer/settings").await;
     let save = async |values: serde_json::Value, said: &str| {
-        browser
-            .run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[values])
-            .await;
+        fill_by_id(&browser, values).await;
         browser.press("Save").await;
         browser.sees(said).await;
     };
     save(
-        json!({ "from-4": "2080-03-01", "from-time-4": "09:00", "target-4": "https://example.com/over" }),
+        json!({ "from-2": "2080-03-01", "from-time-2": "09:00", "target-2": "https://example.com/over" }),
         "expires before this row",
     )
     .await;
@@ -93,14 +91,14 @@ async fn a_target_for_after_a_date_is_set_in_the_forms_zone_unless_something_hid
     save(json!({ "until-1": "2080-03-01" }), "Saved").await;
     // A twin of the second row could never apply.
     save(
-        json!({ "from-5": "2080-03-01", "from-time-5": "09:00", "target-5": "https://example.com/twin" }),
+        json!({ "from-3": "2080-03-01", "from-time-3": "09:00", "target-3": "https://example.com/twin" }),
         "Row 2 comes first",
     )
     .await;
     let rules = &node.client().get("/api/v1/links/offer").await.json()["rules"];
     let march = "2080-03-01T00:00:00.000Z";
     assert_eq!([&rules[0]["from"], &rules[0]["until"], &rules[1]["from"]], [exact, march, march]);
-    assert_eq!(browser.end(&["/settings"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/edit"]).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -116,11 +114,11 @@ async fn more_rows_and_a_rate_limit_keep_the_form_with_its_zone() {
     browser.press("Create link").await;
     browser.find("//*[@id='url-error']").await;
     assert_eq!(browser.run("return url.value", &[]).await, "https://example.com/second");
-    browser.end(&["/ui/new"]).await;
+    browser.end(&["/ui/create"]).await;
 
     let browser = signed_in(&node, "/ui/new").await;
     browser.run("rules.open = true; document.getElementById('zone').value = 'Asia/Tokyo'", &[]).await;
-    browser.press("More rows").await;
+    browser.press("Add another row").await;
     browser.find("//select[@autofocus]").await;
     let place = browser
         .run("return [document.activeElement.id, scrollY > 0, document.getElementById('zone').value]", &[])

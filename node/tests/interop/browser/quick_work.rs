@@ -1,6 +1,6 @@
 //! A team's frequent jobs: duplicating a link, using its other names, the keyboard, a phone, and finding a tenant.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::chromium::Chromium;
 use crate::support::TestNode;
@@ -13,6 +13,11 @@ pub(super) async fn signed_in(node: &TestNode, page: &str) -> Chromium {
     browser
 }
 
+/// Sets fields by their IDs, also those that are folded away, or whose keys depend on the browser's language.
+pub(super) async fn fill_by_id(browser: &Chromium, values: Value) {
+    browser.run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[values]).await;
+}
+
 #[tokio::test]
 async fn a_link_with_a_random_name_a_preview_and_a_status_is_made_and_duplicated() {
     let node = TestNode::start().await;
@@ -22,18 +27,19 @@ async fn a_link_with_a_random_name_a_preview_and_a_status_is_made_and_duplicated
     browser.run("document.getElementById('domain').value = 'go.example'", &[]).await;
     browser.press("Make this the team’s default").await;
     browser.sees("Saved as the team’s default domain").await;
-    browser.press("Preview in chats and social networks").await;
+    for group in ["More names", "Campaign", "Preview in chats and social networks"] {
+        browser.press(group).await;
+    }
     for (label, text) in [
-        ("Or a random name of this length", "5"),
+        ("Random name of this length", "5"),
         ("Other names", "2031/früh"),
         ("Campaign name", "a"),
         ("Preview title", "<b>"),
     ] {
         browser.fill(label, text).await;
     }
-    browser
-        .run("redirect_status.value = 301; document.getElementById('target-1').value = 'https://b.example/'", &[])
-        .await;
+    browser.run("redirect_status.value = 301", &[]).await;
+    fill_by_id(&browser, json!({ "devices-1": "ios", "target-1": "https://b.example/" })).await;
     browser.press("Create link").await;
     browser.sees("Your short link is ready").await;
     browser.press("Edit").await;

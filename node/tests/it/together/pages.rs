@@ -15,7 +15,7 @@ struct Form(BTreeMap<String, String>);
 
 impl Form {
     fn on(page: &Response) -> Self {
-        let form = page.text().split("/settings\" class=\"flow\"").nth(1).unwrap().split("</form>").next().unwrap();
+        let form = page.text().split("/edit\" class=\"flow\"").nth(1).unwrap().split("</form>").next().unwrap();
         let fields = form.split("<input ").skip(1).filter_map(|input| {
             let input = input.split('>').next()?;
             let attribute = |name: &str| input.split(&format!("{name}=\"")).nth(1)?.split('"').next();
@@ -32,7 +32,7 @@ impl Form {
     async fn save(&self, browser: &mut Browser, typed: &[(&str, &str)]) -> Response {
         let kept = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let fields: BTreeMap<_, _> = kept.chain(typed.iter().copied()).collect();
-        browser.submit(PAGE, &fields.into_iter().collect::<Vec<_>>()).await
+        browser.submit("/ui/links/sale/edit", &fields.into_iter().collect::<Vec<_>>()).await
     }
 }
 
