@@ -131,19 +131,19 @@ pub(crate) struct Channel {
     address: Arc<str>,
     dialer: Arc<dyn Dial>,
     connections: Connections,
-    lanes: Arc<Lanes>,
+    slots: Arc<ConnectionSlots>,
 }
 
 /// Which of the two connections a call takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Lane {
+enum ConnectionKind {
     Small,
     Large,
 }
 
 /// The last attempt to open each connection.
 #[derive(Debug, Default)]
-struct Lanes {
+struct ConnectionSlots {
     small: Mutex<Option<DialOutcome>>,
     large: Mutex<Option<DialOutcome>>,
     /// How many bytes of a large request the link has last taken at once without a delay. 0 if that is unknown.
@@ -162,7 +162,7 @@ type DialOutcome = watch::Receiver<Option<Result<Sender, CallError>>>;
 impl Channel {
     /// A channel to `address`. It doesn't connect yet.
     pub(crate) fn new(address: &str, dialer: Arc<dyn Dial>, connections: Connections) -> Self {
-        Self { address: address.into(), dialer, connections, lanes: Arc::default() }
+        Self { address: address.into(), dialer, connections, slots: Arc::default() }
     }
 
     pub(crate) fn address(&self) -> &str {
@@ -195,15 +195,17 @@ impl Channel {
         within: Duration,
         hopeless: impl Future<Output = ()>,
     ) -> Result<Response<Bytes>, CallError> {
-        let (began, lane) = (Instant::now(), Lane::of(path, &body));
+        let (began, kind) = (Instant::now(), ConnectionKind::of(path, &body));
         let (head, body) = tokio::select! {
             biased;
             answer = self.begin(path, headers, body, within) => answer?.into_parts(),
             () = hopeless => return Err(self.silent(began.elapsed())),
         };
-        let body = match lane {
-            Lane::Small => timeout_at(began + within, self.read(body)).await.map_err(|_| self.silent(within))??,
-            Lane::Large => Box::pin(self.download(body)).await?,
+        let body = match kind {
+            ConnectionKind::Small => {
+                timeout_at(began + within, self.read(body)).await.map_err(|_| self.silent(within))??
+            }
+            ConnectionKind::Large => Box::pin(self.download(body)).await?,
         };
         self.check(Response::from_parts(head, body))
     }
@@ -216,20 +218,20 @@ impl Channel {
         body: Bytes,
         within: Duration,
     ) -> Result<Response<Incoming>, CallError> {
-        let lane = Lane::of(path, &body);
-        if lane == Lane::Large && self.must_use_small_connection(path) {
+        let kind = ConnectionKind::of(path, &body);
+        if kind == ConnectionKind::Large && self.must_use_small_connection(path) {
             self.probe_large_connection(headers.clone());
-            return Box::pin(self.upload(Lane::Small, path, headers, body, within)).await;
+            return Box::pin(self.upload(ConnectionKind::Small, path, headers, body, within)).await;
         }
-        if lane == Lane::Large && body.len() > self.piece_size() {
-            return Box::pin(self.upload(lane, path, headers, body, within)).await;
+        if kind == ConnectionKind::Large && body.len() > self.piece_size() {
+            return Box::pin(self.upload(kind, path, headers, body, within)).await;
         }
         let answered = timeout(within, async {
             let request = self.request(path, headers, Either::Left(Full::new(body)))?;
-            self.connect(lane).await?.send_request(request).await.map_err(|error| self.broken(error))
+            self.connect(kind).await?.send_request(request).await.map_err(|error| self.broken(error))
         });
         let answer = answered.await.map_err(|_| self.silent(within))??;
-        self.note_answer(lane);
+        self.note_answer(kind);
         Ok(answer)
     }
 
@@ -240,16 +242,16 @@ impl Channel {
     }
 
     /// The open connection, or a new one. Callers that arrive while it is being opened wait for it.
-    async fn connect(&self, lane: Lane) -> Result<Sender, CallError> {
-        let mut dial = self.current_dial(lane);
+    async fn connect(&self, kind: ConnectionKind) -> Result<Sender, CallError> {
+        let mut dial = self.current_dial(kind);
         let outcome = dial.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
         outcome.unwrap_or_else(|| Err(self.not_dialled(io::Error::other("this process is stopping"))))
     }
 
     /// Returns the open or pending connection, or starts to connect. Connecting runs in its own task, so that it
     /// continues for the next caller if this caller times out.
-    fn current_dial(&self, lane: Lane) -> DialOutcome {
-        let mut last = if lane == Lane::Small { &self.lanes.small } else { &self.lanes.large }.lock();
+    fn current_dial(&self, kind: ConnectionKind) -> DialOutcome {
+        let mut last = if kind == ConnectionKind::Small { &self.slots.small } else { &self.slots.large }.lock();
         let is_usable = |dial: &&DialOutcome| match &*dial.borrow() {
             None => dial.has_changed().is_ok(),
             Some(outcome) => outcome.as_ref().is_ok_and(|sender| !sender.is_closed()),
@@ -257,29 +259,29 @@ impl Channel {
         if let Some(dial) = last.as_ref().filter(is_usable) {
             return dial.clone();
         }
-        match lane {
+        match kind {
             // Whatever has ended this connection may have hit the other one too, which would take longer to notice.
-            Lane::Small if last.is_some() => self.forget_large_connection(),
-            Lane::Small => {}
-            Lane::Large => {
+            ConnectionKind::Small if last.is_some() => self.forget_large_connection(),
+            ConnectionKind::Small => {}
+            ConnectionKind::Large => {
                 self.forget_piece_size();
-                self.lanes.unanswered_large_dials.fetch_add(1, Ordering::Relaxed);
+                self.slots.unanswered_large_dials.fetch_add(1, Ordering::Relaxed);
             }
         }
         let (outcome, dial) = watch::channel(None);
         let channel = self.clone();
-        self.connections.spawn(async move { drop(outcome.send(Some(channel.dial(lane).await))) });
+        self.connections.spawn(async move { drop(outcome.send(Some(channel.dial(kind).await))) });
         last.insert(dial).clone()
     }
 
-    async fn dial(&self, lane: Lane) -> Result<Sender, CallError> {
+    async fn dial(&self, kind: ConnectionKind) -> Result<Sender, CallError> {
         let round_trip = self.connections.round_trip;
         let mut http = Builder::new(TokioExecutor::new());
         http.timer(TokioTimer::new())
             .keep_alive_interval(PING_AFTER)
             .keep_alive_timeout(round_trip.scale(PING_TIMEOUT))
             .reset_stream_duration(ANSWERS_IGNORED_FOR);
-        if lane == Lane::Large {
+        if kind == ConnectionKind::Large {
             large::configure(&mut http, round_trip);
         }
         let dialled = timeout(round_trip.scale(DIAL_TIMEOUT), async {
@@ -327,7 +329,7 @@ impl Channel {
                 if matches!(kind, RefusalKind::Target | RefusalKind::Cluster) {
                     // Reconnect for the next call: the host name may have resolved to an outdated address, which now
                     // belongs to another allocator.
-                    self.lanes.small.lock().take();
+                    self.slots.small.lock().take();
                     self.forget_large_connection();
                 }
                 let refusal = Refusal::new(kind, String::from_utf8_lossy(answer.body()).trim_end());

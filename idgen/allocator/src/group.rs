@@ -3,14 +3,15 @@
 //! Guarantees: a command is answered only after it was committed and applied, or with IDs that were. Every command
 //! carries a timestamp from the leader of the term in which it is appended.
 
-mod chronicle;
 mod commands;
 mod description;
 mod distance;
+mod event_log;
 mod freshness;
 mod hand_over;
 mod leader;
 mod members;
+mod poller;
 mod priority;
 mod proposer;
 mod quorum;
@@ -19,7 +20,6 @@ mod reporting;
 mod rollback;
 mod stamps;
 mod status;
-mod survey;
 mod takes;
 mod upkeep;
 mod versions;
@@ -48,11 +48,11 @@ use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 pub(crate) use self::commands::Outcome;
+use self::poller::PeerPoller;
 pub use self::priority::LEADER_PRIORITY_WAIT;
 use self::proposer::Proposer;
 pub(crate) use self::rollback::OtherHistory;
 pub use self::status::Calendar;
-use self::survey::Survey;
 use self::watch::MissedAnswers;
 use super::audit;
 pub use super::disk::Storage;
@@ -61,7 +61,7 @@ use super::elections::Elections;
 use super::log_store::StoreError;
 use super::network::{Peers, RaftNetwork};
 pub use super::options::GroupOptions;
-use super::rpc::{CHANGE_TIMEOUT, MAX_LISTED_GRANTS, Replacement, Standing, path};
+use super::rpc::{CHANGE_TIMEOUT, MAX_LISTED_GRANTS, RecoveryState, Replacement, path};
 use super::state_machine::{Raft, StateMachine};
 use super::types::{LogId, Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
@@ -72,7 +72,7 @@ use crate::ports::coordination::{
 };
 use crate::ports::entropy::random_128;
 use crate::ports::error_chain::Chain;
-use crate::trial::NO_CHANGE;
+use crate::write_probe::NO_CHANGE;
 
 /// How long stopping may take. After that, the process should exit anyway.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -121,8 +121,8 @@ pub struct Group {
     leader_heard: Mutex<Option<Instant>>,
     /// The last status as JSON, and when its creation began.
     last_status: tokio::sync::Mutex<Option<(Instant, Bytes)>>,
-    survey: Arc<Survey>,
-    standing: Mutex<Standing>,
+    poller: Arc<PeerPoller>,
+    recovery_state: Mutex<RecoveryState>,
     /// Notified when this member's data turns out to be possibly incomplete, to wake the task that runs the recovery.
     distrusted: Notify,
     /// Held while the marker file is changed that says whether the data directory is a restored copy.
@@ -207,10 +207,11 @@ impl Group {
         let members = raft.with_raft_state(|state| state.membership_state.effective().nodes().count()).await;
         let has_others = members.map_err(consensus)? > 1;
         options.restored |= disk.is_copy() && !has_others;
-        let survey = Survey::new(identity.node_id, raft.clone(), state.clone(), peers.clone(), options.clock.clone());
-        let survey = Arc::new(survey);
+        let poller =
+            PeerPoller::new(identity.node_id, raft.clone(), state.clone(), peers.clone(), options.clock.clone());
+        let poller = Arc::new(poller);
         let proposer =
-            Proposer::new(raft.clone(), state.clone(), Arc::clone(&disk), Arc::clone(&survey), had_log, &options);
+            Proposer::new(raft.clone(), state.clone(), Arc::clone(&disk), Arc::clone(&poller), had_log, &options);
         let proposer = Arc::new(proposer);
         let group = Self {
             identity,
@@ -229,8 +230,8 @@ impl Group {
             admin_log: AdminLog::new(options.admin_log, options.clock),
             leader_heard: Mutex::new(None),
             last_status: tokio::sync::Mutex::default(),
-            survey,
-            standing: Mutex::default(),
+            poller,
+            recovery_state: Mutex::default(),
             distrusted: Notify::new(),
             marking: tokio::sync::Mutex::default(),
             missed_answers: Mutex::default(),
@@ -247,7 +248,7 @@ impl Group {
 
     /// Decides whether this member's data can be trusted, before any other member can call it.
     async fn begin(&self, has_others: bool) -> Result<(), OpenError> {
-        self.check_history(&self.survey.ask().await).map_err(consensus)?;
+        self.check_history(&self.poller.ask().await).map_err(consensus)?;
         if self.disk.is_copy() && has_others {
             self.distrust_data("the data of this member is a copy, and may lack entries").await;
         } else {
@@ -274,7 +275,7 @@ impl Group {
             tokio::time::sleep(COMMIT_RETRY_INTERVAL).await;
         }
         let _marking = self.marking.lock().await;
-        if self.standing() == Standing::Whole
+        if self.recovery_state() == RecoveryState::Whole
             && let Err(error) = self.disk.mark_as_original().await
         {
             tracing::warn!(
@@ -338,7 +339,7 @@ impl Group {
 
     /// The Unix millisecond that a majority of the voters' clocks has reached, or the local time if that is unknown.
     fn now_ms(&self) -> u64 {
-        self.survey.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
+        self.poller.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
     }
 
     /// Scales a timeout to the configured round-trip time between the members.
@@ -383,7 +384,7 @@ impl Allocator for Group {
     }
 
     async fn tested_status(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        crate::trial::tested_status(self, listed).await
+        crate::write_probe::tested_status(self, listed).await
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {

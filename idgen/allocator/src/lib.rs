@@ -29,15 +29,15 @@ mod message;
 mod network;
 mod options;
 
+mod recent_entries;
 pub mod remote;
 pub mod rpc;
 pub mod server;
 pub mod state_machine;
 mod time;
-mod trail;
 pub mod transport;
-mod trial;
 pub mod types;
+mod write_probe;
 
 pub use stint_ports as ports;
 pub use stint_ports::metrics;

@@ -3,12 +3,12 @@
 //! Guarantees: all writes go through one ordered queue to one thread, which commits all waiting writes together
 //! (group commit). A write is acknowledged only once it is on disk. Readers see an entry as soon as it is in the queue.
 
+mod copy_marker;
 mod damage_check;
 mod disk;
 mod free_space;
 mod health;
 mod job;
-mod original;
 mod receipt;
 mod shared;
 mod view;
@@ -154,15 +154,15 @@ impl MemberDisk for LogStore {
     }
 
     async fn mark_as_original(&self) -> io::Result<()> {
-        self.change_mark(original::mark_as_original).await
+        self.change_mark(copy_marker::mark_as_original).await
     }
 
     async fn renew_original(&self) -> io::Result<()> {
-        self.change_mark(original::renew).await
+        self.change_mark(copy_marker::renew).await
     }
 
     async fn mark_as_copy(&self) -> io::Result<()> {
-        self.change_mark(original::mark_as_copy).await
+        self.change_mark(copy_marker::mark_as_copy).await
     }
 
     async fn close(&self) {

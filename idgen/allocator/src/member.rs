@@ -18,8 +18,8 @@ use super::bootstrap::{Decision, decide};
 use super::disk::{Cluster, Identity};
 use super::group::{Group, GroupOptions, OpenError, OtherHistory, Storage};
 use super::network::Peers;
+use super::recent_entries::Position;
 use super::rpc::{CLUSTER, Caller, ClusterSecret, Hello, Incarnation, Refusal, RefusalKind, SENDER, TARGET};
-use super::trail::Position;
 use super::transport::{Connections, Dial};
 use super::types::{NodeId, TypeConfig};
 use crate::log_store::LogStore;
@@ -150,12 +150,12 @@ impl AllocatorMember {
             healthy_peers: self.group().map(|group| group.healthy_peers()).unwrap_or_default(),
             entry_version: Some(ENTRY_VERSION),
             clock_ms: Some(self.options.group.clock.unix_ms()),
-            standing: self.group().map(|group| group.standing()).unwrap_or_default(),
-            position: self.group().and_then(|group| group.state().trail().last()),
+            recovery_state: self.group().map(|group| group.recovery_state()).unwrap_or_default(),
+            position: self.group().and_then(|group| group.state().recent_entries().last()),
             has_other_history: self
                 .group()
                 .zip(theirs)
-                .is_some_and(|(group, theirs)| group.state().trail().contradicts(theirs)),
+                .is_some_and(|(group, theirs)| group.state().recent_entries().contradicts(theirs)),
         }
     }
 

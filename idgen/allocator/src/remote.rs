@@ -8,8 +8,8 @@
 mod admission;
 mod attempts;
 mod batches;
+mod endpoints;
 mod error;
-mod roster;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -29,16 +29,16 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
 use self::attempts::{ATTEMPT_TIMEOUT, Retry};
+use self::endpoints::Endpoints;
 use self::error::{NoAnswer, RemoteError};
-use self::roster::Roster;
 use super::audit;
 use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
+use super::recent_entries::Progress;
 use super::rpc::{
     CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, GrantsRequest, Hello, LEADER, OriginRequest, RefusalKind,
     Replacement, StatusExtras, TIMELINE, VOTERS, path,
 };
-use super::trail::Progress;
 use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, Listed,
@@ -76,7 +76,7 @@ pub struct RemoteOptions {
 /// A client of the allocators.
 #[derive(Debug)]
 pub struct RemoteAllocator {
-    roster: Mutex<Roster>,
+    endpoints: Mutex<Endpoints>,
     /// The progress that a leader has last reported. It is sent with calls, so that the group can detect a rollback.
     seen: Mutex<Option<Progress>>,
     secret: Option<ClusterSecret>,
@@ -105,7 +105,7 @@ impl RemoteAllocator {
             let _ = cluster_id.set(expected.into());
         }
         Self {
-            roster: Mutex::new(Roster::new(&options.addresses, Arc::clone(dialer), connections.clone())),
+            endpoints: Mutex::new(Endpoints::new(&options.addresses, Arc::clone(dialer), connections.clone())),
             seen: Mutex::new(None),
             secret: options.secret,
             cluster_id,
@@ -167,7 +167,7 @@ impl RemoteAllocator {
         match asked.await {
             Ok(Some(_)) => Ok(()),
             Ok(None) => {
-                self.roster.lock().prefer_next();
+                self.endpoints.lock().prefer_next();
                 Err("the allocator has no leader: no new IDs".to_owned())
             }
             Err(error) => Err(Chain(&error).to_string()),
@@ -214,11 +214,11 @@ impl RemoteAllocator {
             let mut seen = self.seen.lock();
             *seen = if *seen == sent { progress } else { progress.max(*seen) };
         }
-        let mut roster = self.roster.lock();
+        let mut endpoints = self.endpoints.lock();
         if let Some(voters) = header(VOTERS) {
-            roster.learn(voters.split(','));
+            endpoints.learn(voters.split(','));
         }
-        roster.prefer(from.address(), header(LEADER));
+        endpoints.prefer(from.address(), header(LEADER));
         Ok(answer.into_body())
     }
 }
@@ -275,7 +275,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn tested_status(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        crate::trial::tested_status(self, listed).await
+        crate::write_probe::tested_status(self, listed).await
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
@@ -296,7 +296,7 @@ impl Allocator for RemoteAllocator {
 
     async fn still_running(&self, export: &GroupExport) -> Vec<String> {
         let asked = export.members.iter().map(|address| async move {
-            let channel = self.roster.lock().channel(address);
+            let channel = self.endpoints.lock().channel(address);
             let headers = Caller { secret: self.secret.clone(), ..Caller::default() }.headers(None);
             channel.prepare().await;
             let runs =
@@ -346,7 +346,7 @@ impl Allocator for RemoteAllocator {
         // Finds a member that has the first records. All later ones must come from the same member, because members
         // keep different records.
         self.ask(path::AUDIT, encoded(&after), ATTEMPT_TIMEOUT).await?;
-        let channel = self.roster.lock().preferred();
+        let channel = self.endpoints.lock().preferred();
         let (headers, patience) = (self.headers(), self.patience);
         Ok(audit::records(after, follow, move |after| {
             let (channel, headers) = (channel.clone(), headers.clone());
@@ -367,7 +367,7 @@ impl Allocator for RemoteAllocator {
             if let Err(NoAnswer { error, .. }) = self.ask(path::LEADER, Bytes::new(), CHANGE_PATIENCE).await {
                 return Err(CoordinationError::from(NoAnswer { error, may_have_worked }).into());
             }
-            let channel = self.roster.lock().preferred();
+            let channel = self.endpoints.lock().preferred();
             let answer = channel.call(path::MEMBERS, self.headers(), request.clone(), CHANGE_TIMEOUT).await;
             let Err(error) = answer else { return Ok(()) };
             may_have_worked |= !error.is_without_effect();
@@ -386,7 +386,7 @@ impl Allocator for RemoteAllocator {
                 }
                 _ => {}
             }
-            self.roster.lock().prefer_next();
+            self.endpoints.lock().prefer_next();
             sleep(PAUSE).await;
         }
     }
@@ -406,7 +406,7 @@ impl Availability for RemoteAllocator {
     }
 
     fn addresses(&self) -> Vec<String> {
-        self.roster.lock().by_preference().iter().map(|channel| channel.address().to_owned()).collect()
+        self.endpoints.lock().by_preference().iter().map(|channel| channel.address().to_owned()).collect()
     }
 
     fn admission(&self) -> Result<(), String> {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{NamespaceName, Setting, WorkerPools};
 
-use super::trail::Position;
+use super::recent_entries::Position;
 use super::types::{Member, NodeId};
 use crate::ports::coordination::Condition;
 
@@ -94,8 +94,8 @@ pub(crate) struct Hello {
     /// The other members that answer the node, and could vote for it. Not sent by older versions.
     #[serde(default)]
     pub(crate) healthy_peers: BTreeSet<NodeId>,
-    #[serde(default)]
-    pub(crate) standing: Standing,
+    #[serde(default, rename = "standing")]
+    pub(crate) recovery_state: RecoveryState,
     /// The node's last applied entry.
     pub(crate) position: Option<Position>,
     /// Whether the logs have diverged: the node has applied a different entry at the index of the caller's last entry.
@@ -120,7 +120,7 @@ pub(crate) struct Hello {
 
 /// Whether a member's data can be trusted in Raft, or how far its recovery is. `group::recovery` has the rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Standing {
+pub(crate) enum RecoveryState {
     /// The data is trusted: no entry is known to be missing.
     #[default]
     Whole,

@@ -18,7 +18,7 @@ use parking_lot::{Mutex, MutexGuard};
 use stint_idgen::allocator::State;
 
 use super::audit::AuditLog;
-use super::trail::{Position, Trail};
+use super::recent_entries::{Position, RecentEntries};
 use super::types::{Applied, Entry, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The handle of a running member.
@@ -41,7 +41,7 @@ pub trait SnapshotStore: Debug + Send + Sync + 'static {
 pub struct StateMachine {
     replica: Arc<Mutex<Replica>>,
     audit: Arc<AuditLog>,
-    trail: Arc<Mutex<Trail>>,
+    recent_entries: Arc<Mutex<RecentEntries>>,
     snapshots: Arc<dyn SnapshotStore>,
 }
 
@@ -77,19 +77,19 @@ impl StateMachine {
             None => Replica::default(),
         };
         let audit = Arc::new(AuditLog::resume(&replica.state));
-        let machine = Self { replica: Arc::new(Mutex::new(replica)), audit, trail: Arc::default(), snapshots };
-        machine.extend_trail();
+        let machine = Self { replica: Arc::new(Mutex::new(replica)), audit, recent_entries: Arc::default(), snapshots };
+        machine.remember_last_entry();
         Ok(machine)
     }
 
     /// The last entries that this member has applied.
-    pub(crate) fn trail(&self) -> MutexGuard<'_, Trail> {
-        self.trail.lock()
+    pub(crate) fn recent_entries(&self) -> MutexGuard<'_, RecentEntries> {
+        self.recent_entries.lock()
     }
 
-    fn extend_trail(&self) {
+    fn remember_last_entry(&self) {
         if let Some(position) = self.read(|replica| Some(Position::after(replica.last_applied?, &replica.state))) {
-            self.trail().push(position);
+            self.recent_entries().push(position);
         }
     }
 
@@ -153,7 +153,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let applied = self.replica.lock().apply(entry, &self.audit);
-            self.extend_trail();
+            self.remember_last_entry();
             if let Some(responder) = responder {
                 responder.send(applied);
             }
@@ -177,7 +177,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         tracing::info!(index = meta.last_log_id.map(|id| id.index), bytes, "installed a snapshot from the leader");
         self.audit.skip_to(&replica.state);
         *self.replica.lock() = replica;
-        self.extend_trail();
+        self.remember_last_entry();
         Ok(())
     }
 

@@ -42,7 +42,7 @@ fn empty(node_id: NodeId) -> Hello {
         has_pools: true,
         entry_version: None,
         clock_ms: None,
-        standing: crate::rpc::Standing::Whole,
+        recovery_state: crate::rpc::RecoveryState::Whole,
         position: None,
         has_other_history: false,
     }

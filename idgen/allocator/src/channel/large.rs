@@ -25,7 +25,7 @@ use hyper_util::rt::TokioExecutor;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{CallError, Channel, Lane, MAX_ANSWER, Sender};
+use super::{CallError, Channel, ConnectionKind, MAX_ANSWER, Sender};
 use crate::rpc::path;
 use crate::transport::RoundTrip;
 
@@ -47,7 +47,7 @@ const MAX_UNANSWERED_DIALS: usize = 3;
 /// The body of a request that is sent in pieces.
 pub(super) type Pieces = UnsyncBoxBody<Bytes, Infallible>;
 
-impl Lane {
+impl ConnectionKind {
     pub(super) fn of(path: &str, body: &Bytes) -> Self {
         let is_large = path::may_be_large(path) || (path == path::APPEND && body.len() > MIN_PIECE);
         if is_large { Self::Large } else { Self::Small }
@@ -63,16 +63,16 @@ pub(super) fn configure(http: &mut Builder<TokioExecutor>, round_trip: RoundTrip
 impl Channel {
     /// The size of the next piece of a request.
     pub(super) fn piece_size(&self) -> usize {
-        self.lanes.piece_size.load(Ordering::Relaxed).max(MIN_PIECE)
+        self.slots.piece_size.load(Ordering::Relaxed).max(MIN_PIECE)
     }
 
     pub(super) fn forget_piece_size(&self) {
-        self.lanes.piece_size.store(0, Ordering::Relaxed);
+        self.slots.piece_size.store(0, Ordering::Relaxed);
     }
 
     /// Makes the next large call open a new connection. Running calls keep theirs.
     pub(super) fn forget_large_connection(&self) {
-        self.lanes.large.lock().take();
+        self.slots.large.lock().take();
         self.forget_piece_size();
     }
 
@@ -81,31 +81,31 @@ impl Channel {
     /// Only requests can be sent in small pieces there. A large answer, such as a status, would delay heartbeats.
     pub(super) fn must_use_small_connection(&self, path: &str) -> bool {
         let carries_log = matches!(path, path::APPEND | path::SNAPSHOT);
-        carries_log && self.lanes.unanswered_large_dials.load(Ordering::Relaxed) >= MAX_UNANSWERED_DIALS
+        carries_log && self.slots.unanswered_large_dials.load(Ordering::Relaxed) >= MAX_UNANSWERED_DIALS
     }
 
     /// Records that a connection works. Opening it proves too little, because a proxy accepts connections that it
     /// can't pass on.
-    pub(super) fn note_answer(&self, lane: Lane) {
-        if lane == Lane::Large {
-            self.lanes.unanswered_large_dials.store(0, Ordering::Relaxed);
+    pub(super) fn note_answer(&self, kind: ConnectionKind) {
+        if kind == ConnectionKind::Large {
+            self.slots.unanswered_large_dials.store(0, Ordering::Relaxed);
         }
     }
 
     /// Tests the connection for large calls in the background, so that the log returns to it once it works.
     pub(super) fn probe_large_connection(&self, headers: HeaderMap) {
-        if self.lanes.is_probing.swap(true, Ordering::Relaxed) {
+        if self.slots.is_probing.swap(true, Ordering::Relaxed) {
             return;
         }
         let channel = self.clone();
         self.connections.spawn(async move {
             // This needs no timeout: connecting has one, and pings end a connection that stays silent.
-            if let Ok(mut connection) = channel.connect(Lane::Large).await
+            if let Ok(mut connection) = channel.connect(ConnectionKind::Large).await
                 && channel.greet(&mut connection, headers).await.is_ok()
             {
-                channel.note_answer(Lane::Large);
+                channel.note_answer(ConnectionKind::Large);
             }
-            channel.lanes.is_probing.store(false, Ordering::Relaxed);
+            channel.slots.is_probing.store(false, Ordering::Relaxed);
         });
     }
 
@@ -113,13 +113,13 @@ impl Channel {
     /// answer.
     pub(super) async fn upload(
         &self,
-        lane: Lane,
+        kind: ConnectionKind,
         path: &'static str,
         headers: HeaderMap,
         body: Bytes,
         within: Duration,
     ) -> Result<Response<Incoming>, CallError> {
-        let mut connection = self.connect(lane).await?;
+        let mut connection = self.connect(kind).await?;
         let (pieces, mut queued) = mpsc::channel(1);
         let frames = stream::poll_fn(move |cx| queued.poll_recv(cx).map(|next| next.map(Frame::data).map(Ok)));
         let mut request = self.request(path, headers.clone(), Either::Right(StreamBody::new(frames).boxed_unsync()))?;
@@ -127,7 +127,7 @@ impl Channel {
         request.headers_mut().insert(CONTENT_LENGTH, body.len().into());
         let answer = connection.send_request(request);
         let sending = async {
-            self.send_pieces(lane, connection, &headers, body, pieces, within).await?;
+            self.send_pieces(kind, connection, &headers, body, pieces, within).await?;
             sleep(within).await;
             Err(self.silent(within))
         };
@@ -141,7 +141,7 @@ impl Channel {
     /// Sends each piece once the one before it has arrived.
     async fn send_pieces(
         &self,
-        lane: Lane,
+        kind: ConnectionKind,
         mut connection: Sender,
         headers: &HeaderMap,
         mut body: Bytes,
@@ -154,10 +154,10 @@ impl Channel {
             answered.map_err(|_| self.silent(within))?.map(|()| began.elapsed())
         };
         let round_trip = time_call().await?;
-        self.note_answer(lane);
+        self.note_answer(kind);
         loop {
             // On the connection for small calls, each piece holds up heartbeats, so pieces don't grow there.
-            let size = if lane == Lane::Large { self.piece_size() } else { MIN_PIECE };
+            let size = if kind == ConnectionKind::Large { self.piece_size() } else { MIN_PIECE };
             let queued = timeout(within, pieces.send(body.split_to(size.min(body.len())))).await;
             // The queue is closed if the server has answered early, as with a refusal.
             if queued.map_err(|_| self.silent(within))?.is_err() || body.is_empty() {
@@ -165,8 +165,8 @@ impl Channel {
             }
             sleep(HEAD_START).await;
             let delay = time_call().await?.saturating_sub(round_trip);
-            if lane == Lane::Large {
-                self.lanes.piece_size.store(next_piece_size(size, delay, round_trip), Ordering::Relaxed);
+            if kind == ConnectionKind::Large {
+                self.slots.piece_size.store(next_piece_size(size, delay, round_trip), Ordering::Relaxed);
             }
         }
     }

@@ -12,8 +12,8 @@ use super::proposer::Precondition;
 use crate::channel::CallError;
 use crate::codec::encode_record;
 use crate::ports::coordination::CoordinationError;
+use crate::recent_entries::Progress;
 use crate::rpc::{Refusal, RefusalKind, Replacement, path};
-use crate::trail::Progress;
 
 /// The reply to a command, and the leader's progress.
 pub(crate) type Outcome = Result<(Reply, Option<Progress>), CoordinationError>;
@@ -37,8 +37,8 @@ impl Group {
             Command::Restore => self.proposer.skip_for(Loss::Copy).await,
             Command::Repair => self.proposer.skip_for(Loss::Unknown).await,
             Command::ResetTime => {
-                self.survey.ask().await;
-                let agreed = self.survey.time().filter(|time| time.is_agreed);
+                self.poller.ask().await;
+                let agreed = self.poller.time().filter(|time| time.is_agreed);
                 agreed
                     .ok_or_else(|| CoordinationError::unavailable("the members' clocks differ: correct them first"))?;
                 command
@@ -52,7 +52,7 @@ impl Group {
     /// node knows. If a rollback has undone it, IDs are skipped first.
     pub(crate) async fn propose_after(&self, seen: Option<Progress>, command: Command) -> Outcome {
         // Any error here means "unavailable", never "outcome unknown": the node's own command wasn't proposed yet.
-        self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
+        self.check_for_rollback(seen).await.map_err(CoordinationError::unavailable)?;
         Ok((self.propose(command).await?, self.progress()))
     }
 
@@ -77,7 +77,7 @@ impl Group {
                 answer => outcome_in(&answer?),
             };
         }
-        self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
+        self.check_for_rollback(seen).await.map_err(CoordinationError::unavailable)?;
         let precondition = Precondition { value: change.old, seen: seen.map(|seen| seen.position) };
         Ok((self.propose_if(Some(precondition), change.new.into()).await?, self.progress()))
     }

@@ -52,7 +52,7 @@ impl Group {
 
     pub(super) fn describe_members(&self, condition: &mut Condition) {
         let own = (self.identity.node_id, Some(env!("CARGO_PKG_VERSION").to_owned()), self.label());
-        let others = self.survey.last_answers().into_iter().map(|hello| (hello.node_id, hello.version, hello.label));
+        let others = self.poller.last_answers().into_iter().map(|hello| (hello.node_id, hello.version, hello.label));
         for (member, version, label) in others.chain([own]) {
             condition.versions.extend(version.map(|version| (member, version)));
             condition.labels.extend(label.map(|label| (member, label)));
@@ -60,7 +60,7 @@ impl Group {
         let priorities = condition.versions.keys().map(|&member| (member, self.priority_of(member)));
         condition.leader_priorities = priorities.filter(|(_, priority)| *priority > 0).collect();
         condition.leads_since_ms = self.note_leadership();
-        let starved = self.survey.answered_within(CPU_REPORT_LASTS).into_iter().filter(|hello| hello.lacks_cpu_time);
+        let starved = self.poller.answered_within(CPU_REPORT_LASTS).into_iter().filter(|hello| hello.lacks_cpu_time);
         condition.lacking_cpu_time = starved.map(|hello| hello.node_id).collect();
         if self.lacks_cpu_time() {
             condition.lacking_cpu_time.insert(self.identity.node_id);

@@ -48,7 +48,7 @@ impl Group {
         loop {
             sleep(INTERVAL).await;
             let membership = self.raft.metrics().borrow_watched().membership_config.clone();
-            let timed = self.survey.round_trips.fastest(1, INTERVAL + INTERVAL / 2);
+            let timed = self.poller.round_trips.fastest(1, INTERVAL + INTERVAL / 2);
             let late = membership.nodes().filter(|(id, _)| **id != self.identity.node_id && !timed.contains_key(id));
             let polls: Vec<_> = late.map(|(&id, member)| self.time_member(id, &member.address)).collect();
             join_all(polls).await;
@@ -58,12 +58,12 @@ impl Group {
     async fn time_member(&self, member: NodeId, address: &str) {
         let asked = Instant::now();
         if self.peers.hello_at(address, None).await.is_ok_and(|hello| hello.node_id == member) {
-            self.survey.round_trips.note(member, asked.elapsed());
+            self.poller.round_trips.note(member, asked.elapsed());
         }
     }
 
     fn round_trips(&self, polls: usize) -> BTreeMap<NodeId, Duration> {
-        self.survey.round_trips.fastest(polls, self.scaled(KNOWN_FOR + INTERVAL))
+        self.poller.round_trips.fastest(polls, self.scaled(KNOWN_FOR + INTERVAL))
     }
 
     /// What this member's `cluster.round_trip` should be, in milliseconds, if it is too short.
@@ -74,7 +74,7 @@ impl Group {
     pub(super) fn describe_distances(&self, condition: &mut Condition) {
         let microseconds = |(member, time): (NodeId, Duration)| Some((member, u64::try_from(time.as_micros()).ok()?));
         condition.round_trips_us = self.round_trips(1).into_iter().filter_map(microseconds).collect();
-        let others = self.survey.current().into_iter().filter_map(|hello| hello.needed_round_trip_ms);
+        let others = self.poller.current().into_iter().filter_map(|hello| hello.needed_round_trip_ms);
         condition.needed_round_trip_ms = others.chain(self.needed_round_trip_ms()).max();
     }
 

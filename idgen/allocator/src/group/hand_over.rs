@@ -11,8 +11,8 @@ use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
 use tokio::time::{Instant, sleep};
 
 use super::Group;
+use super::poller::CURRENT_FOR;
 use super::quorum::has_majority;
-use super::survey::CURRENT_FOR;
 use crate::disk::STALLED_AFTER;
 use crate::rpc::{Hello, Refusal, RefusalKind};
 use crate::types::{NodeId, TypeConfig};
@@ -38,7 +38,7 @@ impl Group {
     async fn better_leader(&self) -> Option<NodeId> {
         self.leader().filter(|leader| *leader == self.identity.node_id)?;
         let waiting = Some(self.disk.waiting()).filter(|waiting| *waiting > STALLED_AFTER)?;
-        let answers = self.survey.ask().await;
+        let answers = self.poller.ask().await;
         // A member without lag has written the entries for which this disk is still waiting.
         let faster = self.others(|hello| self.lag(hello.node_id) == 0 && hello.write_time * 2 < waiting);
         let can_win = |candidate: &NodeId| {
@@ -74,7 +74,7 @@ impl Group {
 
     /// The other healthy members that answered a recent poll, and whose answer satisfies `fits`.
     fn others(&self, fits: impl Fn(&Hello) -> bool) -> BTreeSet<NodeId> {
-        let fitting = self.survey.current().into_iter().filter(|hello| fits(hello) && self.counts(hello.node_id));
+        let fitting = self.poller.current().into_iter().filter(|hello| fits(hello) && self.counts(hello.node_id));
         fitting.map(|hello| hello.node_id).collect()
     }
 

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::super::channel::CallError;
 use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
-use crate::trail::Progress;
+use crate::recent_entries::Progress;
 
 /// After this time without contact, the leader counts as lost. It is the time of twenty heartbeats.
 pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -3,7 +3,7 @@
 //! Guarantees: only a voter that has been well for a whole wait within this leader's term gets the lead, and the wait
 //! grows each time it loses the lead again. Without priorities, nothing is handed over.
 
-mod waits;
+mod backoff;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::sleep;
 
-use self::waits::Waits;
+use self::backoff::TransferBackoff;
 use super::Group;
-use super::chronicle::SLOW_WRITE;
+use super::event_log::SLOW_WRITE;
 use crate::ports::error_chain::Chain;
 use crate::rpc::Hello;
 use crate::types::NodeId;
@@ -43,7 +43,7 @@ impl Group {
 
     /// A member's priority when it last answered.
     pub(super) fn priority_of(&self, member: NodeId) -> u32 {
-        if member == self.identity.node_id { self.leader_priority() } else { self.survey.leader_priority(member) }
+        if member == self.identity.node_id { self.leader_priority() } else { self.poller.leader_priority(member) }
     }
 
     /// How long this process has run as a member.
@@ -53,7 +53,7 @@ impl Group {
 
     /// Counts who loses the lead, and hands over whenever a preferred voter is due; never returns.
     pub(crate) async fn hand_over_by_priority(&self) {
-        let (mut waits, mut last_index) = (Waits::default(), None);
+        let (mut backoff, mut last_index) = (TransferBackoff::default(), None);
         loop {
             sleep(self.scaled(LOOK_EVERY)).await;
             let shortest = self.priority.get().map_or(LEADER_PRIORITY_WAIT, |priority| priority.wait);
@@ -63,30 +63,30 @@ impl Group {
                 (metrics.current_leader, metrics.last_log_index)
             };
             let now = self.uptime();
-            waits.note_leader(now, leader, shortest);
+            backoff.note_leader(now, leader, shortest);
             let well = self.preferred_voters(std::mem::replace(&mut last_index, index));
-            waits.note_well(now, self.leading(), &well.iter().map(|hello| hello.node_id).collect());
+            backoff.note_well(now, self.leading(), &well.iter().map(|hello| hello.node_id).collect());
             // A restart can be too quick for the heartbeats to notice.
             let due = well
                 .iter()
-                .filter(|it| waits.well_for(now, it.node_id).min(it.uptime) >= waits.wait(it.node_id, shortest));
+                .filter(|it| backoff.well_for(now, it.node_id).min(it.uptime) >= backoff.wait(it.node_id, shortest));
             if let Some(hello) = due.max_by_key(|hello| hello.leader_priority) {
-                self.hand_over_to(hello, &mut waits, shortest).await;
+                self.hand_over_to(hello, &mut backoff, shortest).await;
             }
         }
     }
 
-    async fn hand_over_to(&self, hello: &Hello, waits: &mut Waits, shortest: Duration) {
+    async fn hand_over_to(&self, hello: &Hello, backoff: &mut TransferBackoff, shortest: Duration) {
         let (to, priority) = (hello.node_id, hello.leader_priority);
-        let waited_s = waits.wait(to, shortest).as_secs();
-        waits.start_again();
+        let waited_s = backoff.wait(to, shortest).as_secs();
+        backoff.start_again();
         if let Err(error) = self.check_transfer(Some(to)).await {
             return tracing::info!(to, error = %Chain(&error), "a member with a higher priority can't take the lead yet");
         }
         tracing::info!(to, priority, waited_s, "handing over the leadership to a member with a higher priority");
         if let Err(error) = self.transfer_to(to).await {
             tracing::warn!(to, error = %Chain(&error), "a member with a higher priority has not taken the lead");
-            waits.note_loss(to);
+            backoff.note_loss(to);
         }
     }
 
@@ -95,10 +95,10 @@ impl Group {
     fn preferred_voters(&self, index: Option<u64>) -> Vec<Hello> {
         let runs_this_release = |hello: &Hello| hello.version.as_deref() == Some(env!("CARGO_PKG_VERSION"));
         let [voters] = &self.voter_sets()[..] else { return Vec::new() };
-        if self.leading().is_none() || !self.survey.last_answers().iter().all(runs_this_release) {
+        if self.leading().is_none() || !self.poller.last_answers().iter().all(runs_this_release) {
             return Vec::new();
         }
-        let mut preferred = self.survey.current();
+        let mut preferred = self.poller.current();
         preferred.retain(|hello| {
             hello.leader_priority > self.leader_priority()
                 && voters.contains(&hello.node_id)

@@ -41,14 +41,14 @@ use self::overwrites::Overwrites;
 pub(super) use self::overwrites::Precondition;
 use self::queue::{Answer, Queue, Waiting};
 use self::windows::Windows;
+use super::poller::PeerPoller;
 use super::stamps::Stamps;
-use super::survey::Survey;
 use crate::disk::{MemberDisk, STALLED_AFTER};
 use crate::metrics::MemberMetrics;
 use crate::options::GroupOptions;
 use crate::ports::clock::Clock;
+use crate::recent_entries::Position;
 use crate::state_machine::{Raft, StateMachine};
-use crate::trail::Position;
 use crate::types::{CommittedLeaderId, Proposal};
 
 /// Writes commands to the log in batches.
@@ -65,7 +65,7 @@ pub(super) struct Proposer {
     restored: bool,
     /// Set while all members recover from incomplete data, such as backups: a Raft term above all terms in that data.
     restoring_since: Mutex<Option<u64>>,
-    survey: Arc<Survey>,
+    poller: Arc<PeerPoller>,
     clock: Arc<dyn Clock>,
     metrics: Option<MemberMetrics>,
     /// The timeout of a command. Once an entry has been uncommitted for as long, further commands fail immediately.
@@ -88,7 +88,7 @@ impl Proposer {
         raft: Raft,
         state: StateMachine,
         disk: Arc<dyn MemberDisk>,
-        survey: Arc<Survey>,
+        poller: Arc<PeerPoller>,
         had_log: bool,
         options: &GroupOptions,
     ) -> Self {
@@ -97,7 +97,7 @@ impl Proposer {
             state,
             restored: options.restored,
             restoring_since: Mutex::new(None),
-            survey,
+            poller,
             disk,
             had_log,
             first_leader: OnceLock::new(),
@@ -278,8 +278,8 @@ impl Proposer {
     /// Commits commands in the term that has admitted them. Returns the replies in the same order.
     async fn commit(&self, admitted_in: Option<u64>, mut commands: Vec<Command>) -> Answer {
         self.note_leader(self.check_leading()?);
-        if self.survey.time().is_none() {
-            self.survey.ask().await;
+        if self.poller.time().is_none() {
+            self.poller.ask().await;
         }
         self.skip_lost_ids().await?;
         let (term, at_ms) = self.stamp(commands.contains(&Command::ResetTime))?;
@@ -399,7 +399,7 @@ impl Proposer {
     /// the timestamp may be lower than earlier timestamps.
     fn stamp(&self, is_reset: bool) -> Result<(u64, u64), Failure> {
         let term = self.check_leading()?;
-        let time = self.survey.time().ok_or(Failure::NotAppended(ProposalError::NoTime))?;
+        let time = self.poller.time().ok_or(Failure::NotAppended(ProposalError::NoTime))?;
         if is_reset {
             self.stamps.reset();
             return Ok((term, time.unix_ms));

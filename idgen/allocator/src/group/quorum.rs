@@ -93,7 +93,7 @@ impl Group {
         loop {
             let answering = self.answering(asked);
             let lags = candidates.intersection(&answering).map(|&voter| (self.lag(voter), voter));
-            let polled = self.survey.current();
+            let polled = self.poller.current();
             let is_sick = |voter| !polled.iter().any(|hello| hello.node_id == voter && self.is_well(hello));
             let best =
                 lags.min_by_key(|&(lag, voter)| (lag > MAX_LAG, is_sick(voter), Reverse(self.priority_of(voter)), lag));

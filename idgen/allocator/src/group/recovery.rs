@@ -16,10 +16,10 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::VoteRequest;
 use tokio::time::timeout;
 
-use super::survey::Answers;
+use super::poller::Answers;
 use super::{Group, NO_CHANGE};
 use crate::ports::coordination::{Allocator, ClusterStatus};
-use crate::rpc::{LogEnd, Refusal, RefusalKind, Standing, path};
+use crate::rpc::{LogEnd, RecoveryState, Refusal, RefusalKind, path};
 use crate::types::{LogId, Member, NodeId, Vote};
 
 /// A placeholder candidate, for a vote that only raises the term. Real member numbers begin with 1.
@@ -33,23 +33,25 @@ pub(super) const WAITING: &str = "it doesn't count until it has caught up with t
 
 impl Group {
     /// Whether this member's data is trusted, or how far its recovery is.
-    pub(crate) fn standing(&self) -> Standing {
-        *self.standing.lock()
+    pub(crate) fn recovery_state(&self) -> RecoveryState {
+        *self.recovery_state.lock()
     }
 
     /// Checks that this member may take part in Raft.
     pub(crate) fn check_takes_part(&self) -> Result<(), Refusal> {
-        if matches!(self.standing(), Standing::Waiting { .. }) { Err(self.lacks_entries()) } else { Ok(()) }
+        if matches!(self.recovery_state(), RecoveryState::Waiting { .. }) { Err(self.lacks_entries()) } else { Ok(()) }
     }
 
     /// Checks that this member may vote for a candidate whose log ends with `last`.
     pub(crate) fn check_may_elect(&self, candidate: NodeId, last: Option<LogId>) -> Result<(), Refusal> {
-        if self.survey.has_other_history(candidate) {
+        if self.poller.has_other_history(candidate) {
             return Err(Refusal::new(RefusalKind::Target, format!("node {candidate} has another history")));
         }
-        match self.standing() {
-            Standing::Whole => Ok(()),
-            Standing::CatchingUp { goal } | Standing::Restoring { goal, .. } if pair(last) >= goal.last => Ok(()),
+        match self.recovery_state() {
+            RecoveryState::Whole => Ok(()),
+            RecoveryState::CatchingUp { goal } | RecoveryState::Restoring { goal, .. } if pair(last) >= goal.last => {
+                Ok(())
+            }
             _ => Err(self.lacks_entries()),
         }
     }
@@ -64,7 +66,7 @@ impl Group {
     pub(crate) async fn distrust_data(&self, why: &str) {
         let Some(own) = self.log_end().await else { return };
         self.raft.runtime_config().elect(false);
-        *self.standing.lock() = Standing::Waiting { own };
+        *self.recovery_state.lock() = RecoveryState::Waiting { own };
         self.distrusted.notify_one();
         tracing::error!("{why}, so {WAITING}");
     }
@@ -72,28 +74,28 @@ impl Group {
     /// Advances this member's recovery by one step. Starts a recovery if too many other members have lost entries.
     pub(super) async fn recover(&self, answers: &Answers) -> io::Result<()> {
         let _marking = self.marking.lock().await;
-        match self.standing() {
-            Standing::Whole | Standing::CatchingUp { .. } if self.too_many_wait(answers) => {
+        match self.recovery_state() {
+            RecoveryState::Whole | RecoveryState::CatchingUp { .. } if self.too_many_wait(answers) => {
                 self.disk.mark_as_copy().await?;
                 self.distrust_data("too many other members have lost entries, which this one may lack too").await;
             }
-            Standing::Whole => {}
-            Standing::Waiting { own } => {
+            RecoveryState::Whole => {}
+            RecoveryState::Waiting { own } => {
                 self.disk.mark_as_copy().await?;
                 if let Some(goal) = self.best_copy(own, answers) {
                     self.proposer.restore_after(Some(goal.term));
-                    self.take_part(goal.term, Standing::Restoring { own, goal }).await;
+                    self.take_part(goal.term, RecoveryState::Restoring { own, goal }).await;
                 } else if let Some(goal) = self.leaders_log(answers).await {
-                    self.take_part(goal.term, Standing::CatchingUp { goal }).await;
+                    self.take_part(goal.term, RecoveryState::CatchingUp { goal }).await;
                 }
             }
-            Standing::CatchingUp { goal } => {
+            RecoveryState::CatchingUp { goal } => {
                 self.stand_for_election(goal).await;
                 if self.state.read(|replica| pair(replica.last_applied)) >= goal.last {
                     self.trust_data().await?;
                 }
             }
-            Standing::Restoring { goal, .. } => {
+            RecoveryState::Restoring { goal, .. } => {
                 self.stand_for_election(goal).await;
                 // Send a no-op, because the leader skips IDs before its first command. If it fails, the next step
                 // retries.
@@ -109,7 +111,8 @@ impl Group {
     /// Whether so many voters stay out of Raft, because their data may be incomplete, that the remaining voters aren't
     /// a majority.
     fn too_many_wait(&self, answers: &Answers) -> bool {
-        let waits = |voter: &&NodeId| matches!(standing_of(answers, **voter), Some(Standing::Waiting { .. }));
+        let waits =
+            |voter: &&NodeId| matches!(recovery_state_of(answers, **voter), Some(RecoveryState::Waiting { .. }));
         self.voter_sets().iter().any(|voters| voters.iter().filter(waits).count() >= voters.len().div_ceil(2))
     }
 
@@ -119,7 +122,9 @@ impl Group {
         let (mut best, mut others) = (own, self.voters());
         others.take(&self.identity.node_id)?;
         for voter in others {
-            let (Standing::Waiting { own } | Standing::Restoring { own, .. }) = standing_of(answers, voter)? else {
+            let (RecoveryState::Waiting { own } | RecoveryState::Restoring { own, .. }) =
+                recovery_state_of(answers, voter)?
+            else {
                 return None;
             };
             best = LogEnd { term: best.term.max(own.term), last: best.last.max(own.last) };
@@ -141,7 +146,7 @@ impl Group {
     /// Asks the others for the leader, which may have joined after the end of this member's log.
     async fn find_leader(&self, answers: &Answers) -> Option<(NodeId, Member)> {
         for &node_id in answers.keys() {
-            if standing_of(answers, node_id) == Some(Standing::Whole)
+            if recovery_state_of(answers, node_id) == Some(RecoveryState::Whole)
                 && let Ok(status) = self.peers.status(&self.member(node_id)?.address).await
                 && let Some(leader) = status.members.into_iter().find(|member| Some(member.node_id) == status.leader)
             {
@@ -153,12 +158,12 @@ impl Group {
 
     /// Rejoins Raft. First casts a placeholder vote in `term`, so that Raft refuses leaders of earlier terms and can't
     /// vote twice in `term`.
-    async fn take_part(&self, term: u64, standing: Standing) {
+    async fn take_part(&self, term: u64, recovery_state: RecoveryState) {
         let own = self.raft.metrics().borrow_watched().vote;
         let Ok(last_log_id) = self.raft.with_raft_state(|state| state.log_ids.last().copied()).await else { return };
         let request = VoteRequest { vote: Vote::new(term, NOBODY), last_log_id, leadership_transfer_from: Some(own) };
         if self.raft.vote(request).await.is_ok_and(|answer| answer.vote.leader_id.term >= term) {
-            *self.standing.lock() = standing;
+            *self.recovery_state.lock() = recovery_state;
         }
     }
 
@@ -173,7 +178,7 @@ impl Group {
         self.disk.mark_as_original().await?;
         self.proposer.restore_after(None);
         self.raft.runtime_config().elect(true);
-        *self.standing.lock() = Standing::Whole;
+        *self.recovery_state.lock() = RecoveryState::Whole;
         tracing::info!("this member has caught up, and counts again");
         Ok(())
     }
@@ -185,8 +190,8 @@ impl Group {
     }
 }
 
-fn standing_of(answers: &Answers, node_id: NodeId) -> Option<Standing> {
-    Some(answers.get(&node_id)?.as_ref()?.standing)
+fn recovery_state_of(answers: &Answers, node_id: NodeId) -> Option<RecoveryState> {
+    Some(answers.get(&node_id)?.as_ref()?.recovery_state)
 }
 
 fn pair(id: Option<LogId>) -> Option<(u64, u64)> {

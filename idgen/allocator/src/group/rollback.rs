@@ -6,10 +6,10 @@
 
 use stint_idgen::allocator::Loss;
 
-use super::survey::Answers;
+use super::poller::Answers;
 use super::{Group, NO_CHANGE};
 use crate::ports::coordination::CoordinationError;
-use crate::trail::{Position, Progress};
+use crate::recent_entries::{Position, Progress};
 use crate::types::NodeId;
 
 /// Why a member must not take part any more.
@@ -26,7 +26,7 @@ pub(crate) struct OtherHistory {
 impl Group {
     /// As the leader, checks that the log still has the entry that a node has `seen`. If a rollback has lost it, skips
     /// all IDs that the lost entries may have granted. If it has only lost answers from memory, closes the windows.
-    pub(crate) async fn catch_up_with(&self, seen: Option<Progress>) -> Result<(), CoordinationError> {
+    pub(crate) async fn check_for_rollback(&self, seen: Option<Progress>) -> Result<(), CoordinationError> {
         let Some(Progress { position: seen, from_memory }) = seen else { return Ok(()) };
         if self.proposer.windows.lock().notice_rollback(seen.term, from_memory) {
             tracing::error!("a node has got ordered IDs that this leader has forgotten: its machine was rolled back");
@@ -71,14 +71,14 @@ impl Group {
 
     /// How far this member has come as the leader.
     pub(super) fn progress(&self) -> Option<Progress> {
-        let position = self.state.trail().last()?;
+        let position = self.state.recent_entries().last()?;
         Some(Progress { position, from_memory: self.proposer.windows.lock().answered_in(position.term) })
     }
 
     /// If the log lacks the entry that a node has `seen`: the time from which entries are lost. `None` if a later
     /// restore has already skipped their IDs.
     fn lost_since_ms(&self, seen: Position) -> Option<u64> {
-        let since_ms = self.state.trail().lacks_since_ms(seen)?;
+        let since_ms = self.state.recent_entries().lacks_since_ms(seen)?;
         (self.state.read(|replica| replica.state.restored_at_ms()) < seen.clock_ms).then_some(since_ms)
     }
 }

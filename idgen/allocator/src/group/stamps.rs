@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use stint_idgen::allocator::{MAX_DRIFT, Stamper};
 
-use super::survey::MajorityTime;
+use super::poller::MajorityTime;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Condition;
 

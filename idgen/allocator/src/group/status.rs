@@ -20,8 +20,8 @@ use super::leader::{CONTACT_TIMEOUT, silence};
 use crate::ports::coordination::{
     Activity, Availability, ClusterStatus, Condition, Listed, MemberStatus, NamespaceReport, NamespaceStatus,
 };
+use crate::recent_entries::Progress;
 use crate::time::milliseconds;
-use crate::trail::Progress;
 
 /// How long the leader may take to answer. Nodes wait for 500 ms before they ask another member.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(300);
@@ -56,7 +56,7 @@ impl Group {
 
     /// Like [`Self::confirmed_leader`], but answers without asking another member.
     pub(crate) async fn own_leader(&self, seen: Option<Progress>) -> (Option<NodeId>, Option<Progress>) {
-        let has_caught_up = self.catch_up_with(seen).await.is_ok();
+        let has_caught_up = self.check_for_rollback(seen).await.is_ok();
         (self.working_leader(), self.progress().filter(|_| has_caught_up && self.leading().is_some()))
     }
 
@@ -93,7 +93,7 @@ impl Group {
             () = self.leader_replaced(leader) => None,
         };
         if answer.is_none() {
-            *self.survey.silent_leader.lock() = Some(leader);
+            *self.poller.silent_leader.lock() = Some(leader);
         }
         answer
     }
@@ -167,9 +167,9 @@ impl Group {
         }
         condition.has_working_leader = Some(self.working_leader().is_some());
         condition.ordered_window = Some(self.proposer.windows.lock().largest);
-        let answering: Vec<_> = self.survey.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();
+        let answering: Vec<_> = self.poller.current().iter().map(|it| it.node_id).chain([status.node_id]).collect();
         // During the election that follows a leader's death, its last poll is still current.
-        let silent_leader = *self.survey.silent_leader.lock();
+        let silent_leader = *self.poller.silent_leader.lock();
         let is_silent = |member: &NodeId| !answering.contains(member) || silent_leader == Some(*member);
         condition.unreachable = status.members.iter().map(|it| it.node_id).filter(is_silent).collect();
         (status, condition)

@@ -7,8 +7,8 @@ use stint_idgen::allocator::{Command, Reply};
 use super::Group;
 use crate::channel::CallError;
 use crate::ports::coordination::CoordinationError;
+use crate::recent_entries::Progress;
 use crate::rpc::{Refusal, batch, path};
-use crate::trail::Progress;
 
 impl Group {
     /// While this member leads, lets it commit up to `largest` IDs of each ordered namespace in advance, and issue them
@@ -34,7 +34,7 @@ impl Group {
             };
         }
         let commands = batch::decode_commands(body).map_err(Refusal::unreadable)?;
-        self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
+        self.check_for_rollback(seen).await.map_err(CoordinationError::unavailable)?;
         let replies = self.propose_together(commands).await?;
         Ok(Some((batch::encode(&replies, Reply::encode), self.progress())))
     }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Group;
 use crate::ports::error_chain::Chain;
-use crate::rpc::Standing;
+use crate::rpc::RecoveryState;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two warnings about the marker file. A renewal that fails usually fails again after each write.
@@ -24,7 +24,7 @@ impl Group {
         let mut next_warning = Instant::now();
         loop {
             sleep(INTERVAL).await;
-            self.proposer.stamps.observe(self.survey.time());
+            self.proposer.stamps.observe(self.poller.time());
             self.proposer.uncommitted_for();
             let written = self.disk.entries_written();
             if std::mem::replace(&mut marked, written) != written
@@ -40,7 +40,7 @@ impl Group {
     /// Recreates the data directory's marker file, so that the restore of any earlier backup is detected, even in
     /// place.
     pub(super) async fn renew_original(&self) -> io::Result<()> {
-        if self.standing() == Standing::Whole { self.disk.renew_original().await } else { Ok(()) }
+        if self.recovery_state() == RecoveryState::Whole { self.disk.renew_original().await } else { Ok(()) }
     }
 }
 

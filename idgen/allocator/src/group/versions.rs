@@ -24,7 +24,7 @@ impl Group {
         if self.is_known_to_all(version) {
             return None;
         }
-        let mut answers = self.survey.ask().await.into_iter();
+        let mut answers = self.poller.ask().await.into_iter();
         let (older, _) = answers.find(|(_, hello)| !hello.as_ref().is_some_and(|hello| hello.reads(version)))?;
         Some(if version == POOLS { Refusal::MemberLacksPools(older) } else { Refusal::MemberIsOlder(older) })
     }

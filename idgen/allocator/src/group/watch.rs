@@ -6,10 +6,10 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, timeout};
 
 use super::Group;
-use super::chronicle::SilenceLog;
-use super::survey::Answers;
+use super::event_log::SilenceLog;
+use super::poller::Answers;
 use crate::ports::coordination::Condition;
-use crate::rpc::Standing;
+use crate::rpc::RecoveryState;
 use crate::types::NodeId;
 
 /// The interval between polls of the members while the group is healthy.
@@ -35,7 +35,7 @@ impl Group {
     pub(crate) async fn watch_members(&self) -> String {
         let mut silences = SilenceLog::default();
         loop {
-            let answers = self.survey.ask().await;
+            let answers = self.poller.ask().await;
             if let Err(why) = self.check_history(&answers) {
                 return why.to_string();
             }
@@ -47,8 +47,9 @@ impl Group {
             self.note_missed_answer(&answers);
             let answered = answers.iter().map(|(&member, answer)| (member, answer.is_some())).collect();
             silences.observe(self.clock.monotonic(), &answered);
-            let mut standings = answers.values().flatten().map(|hello| hello.standing).chain([self.standing()]);
-            let is_calm = standings.all(|standing| standing == Standing::Whole) && self.leader().is_some();
+            let mut states =
+                answers.values().flatten().map(|hello| hello.recovery_state).chain([self.recovery_state()]);
+            let is_calm = states.all(|state| state == RecoveryState::Whole) && self.leader().is_some();
             let _ = timeout(if is_calm { CALM_INTERVAL } else { ALERT_INTERVAL }, self.distrusted.notified()).await;
         }
     }
@@ -85,7 +86,7 @@ impl Group {
 
     /// Whether a member can contribute to a quorum if it answers: it is neither stuck nor recovering.
     pub(super) fn counts(&self, member: NodeId) -> bool {
-        self.stuck_for(member).is_none() && !self.survey.is_recovering(member)
+        self.stuck_for(member).is_none() && !self.poller.is_recovering(member)
     }
 
     /// The free space on this member's disk.
@@ -114,19 +115,19 @@ impl Group {
     pub(super) fn condition_of_members(&self) -> Condition {
         let own = self.identity.node_id;
         let group_ms = self.state.read(|replica| replica.state.clock_ms());
-        let now_ms = self.survey.time().map(|time| time.unix_ms);
-        let agreed = self.survey.time().filter(|time| time.is_agreed);
+        let now_ms = self.poller.time().map(|time| time.unix_ms);
+        let agreed = self.poller.time().filter(|time| time.is_agreed);
         let time_ahead_ms = agreed.map_or(0, |time| group_ms.saturating_sub(time.unix_ms));
         let mut condition = Condition::default();
         condition.time_ahead_ms = time_ahead_ms;
-        let one_way = self.survey.current().into_iter().filter(|hello| hello.is_one_way).map(|hello| hello.node_id);
+        let one_way = self.poller.current().into_iter().filter(|hello| hello.is_one_way).map(|hello| hello.node_id);
         condition.cannot_call_leader = one_way.chain(self.is_one_way().then_some(own)).collect();
-        for member in self.survey.current().into_iter().map(|hello| hello.node_id).chain([own]) {
-            let offset_ms = self.survey.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
+        for member in self.poller.current().into_iter().map(|hello| hello.node_id).chain([own]) {
+            let offset_ms = self.poller.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
             condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));
-            let free = if member == own { self.free_bytes() } else { self.survey.free_bytes(member) };
+            let free = if member == own { self.free_bytes() } else { self.poller.free_bytes(member) };
             condition.free_bytes.extend(free.map(|free| (member, free)));
-            if self.survey.is_recovering(member) || (member == own && self.standing() != Standing::Whole) {
+            if self.poller.is_recovering(member) || (member == own && self.recovery_state() != RecoveryState::Whole) {
                 condition.recovering.insert(member);
             } else if self.stuck_for(member).is_some() && (member == own || self.hears(member)) {
                 // A member that has just died makes no progress either, and its last poll is still current.

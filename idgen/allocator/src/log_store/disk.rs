@@ -17,7 +17,7 @@ use super::super::disk::{Cluster, Identity};
 use super::super::types::{Entry, LogId, NodeId, SnapshotMeta, Vote};
 use super::job::{Job, Op};
 use super::receipt::Receipt;
-use super::{damage_check, original};
+use super::{copy_marker, damage_check};
 use crate::options::GroupOptions;
 use crate::ports::entropy::{Entropy, random_128};
 use crate::ports::file_lock::FileLock;
@@ -148,16 +148,16 @@ impl Disk {
         let found = commits_in(&copy.map_err(|error| refuse(dir, error))?).map_err(|fault| fault.at(dir))?;
         let confirmed = Receipt::read(dir).map_err(directory)?;
         // Missing commits mean damage, except in a restored copy. There they are expected, and the group recovers.
-        if found < confirmed && !original::is_copy(dir).map_err(directory)? {
+        if found < confirmed && !copy_marker::is_copy(dir).map_err(directory)? {
             if !options.restored {
                 return Err(Fault::Older { found, confirmed }.at(dir));
             }
-            original::mark_as_copy(dir).map_err(directory)?;
+            copy_marker::mark_as_copy(dir).map_err(directory)?;
         }
         let database = builder().open(&path).map_err(|error| refuse(dir, error.into()))?;
         let mut disk = Self { database, receipt: None, _lock: Some(lock) };
         let mut recovered = disk.recover().map_err(|fault| fault.at(dir))?;
-        recovered.is_copy = original::is_copy(dir).map_err(directory)?;
+        recovered.is_copy = copy_marker::is_copy(dir).map_err(directory)?;
         if recovered.identity.node_id != node_id {
             let found = recovered.identity.node_id;
             return Err(StoreError::OtherNode { path: dir.to_owned(), found, asked: node_id });
@@ -343,7 +343,7 @@ fn create(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(), Stor
     initialise(&database, node_id, entropy).map_err(|error| refuse(dir, error))?;
     drop(database);
     // Reset the two files that detect lost commits and restored backups. They may be left over from a deleted log.
-    Receipt::open(dir, 0).and_then(|_| original::mark_as_original(dir)).map_err(directory)?;
+    Receipt::open(dir, 0).and_then(|_| copy_marker::mark_as_original(dir)).map_err(directory)?;
     fs::rename(&unfinished, dir.join(DATABASE_FILE)).map_err(directory)?;
     // The rename and the new directory are on disk only after an fsync of their parent directories.
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(directory)?;

@@ -17,7 +17,7 @@ impl RemoteAllocator {
         if self.admission.lock().is_ok() {
             return;
         }
-        let channels = self.roster.lock().by_preference();
+        let channels = self.endpoints.lock().by_preference();
         let majority = channels.len() / 2 + 1;
         let mut answers: FuturesUnordered<_> = channels.iter().map(|channel| self.refusal_of(channel)).collect();
         let mut refusals = Vec::new();
@@ -41,7 +41,7 @@ impl RemoteAllocator {
 
     /// Says what doesn't fit, if the TLS settings of this process keep it from an allocator.
     pub async fn find_tls_mismatch(&self) -> Option<String> {
-        let channels = self.roster.lock().by_preference();
+        let channels = self.endpoints.lock().by_preference();
         let mut found: FuturesUnordered<_> = channels.iter().map(Channel::tls_mismatch).collect();
         while let Some(mismatch) = found.next().await {
             if let Some(mismatch) = mismatch {
@@ -53,7 +53,7 @@ impl RemoteAllocator {
 
     /// If a call has failed because of TLS on either side, says what doesn't fit.
     pub(super) async fn tls_mismatch(&self, error: &CallError) -> Option<Mismatch> {
-        let channel = self.roster.lock().channel(error.ended_by()?);
+        let channel = self.endpoints.lock().channel(error.ended_by()?);
         channel.tls_mismatch().await
     }
 }

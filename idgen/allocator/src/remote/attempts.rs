@@ -19,8 +19,8 @@ use crate::channel::{CallError, Channel};
 use crate::codec::decode_record;
 use crate::ports::coordination::NoAllocators;
 use crate::ports::error_chain::Chain;
+use crate::recent_entries::Progress;
 use crate::rpc::{LEADERLESS, RefusalKind, path};
-use crate::trail::Progress;
 
 /// The timeout of a call to one member. It is extended while the member confirms that it has a leader.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -65,7 +65,7 @@ impl RemoteAllocator {
         let (mut best_error, mut may_have_worked) = (None, false);
         loop {
             let (mut all_misconfigured, mut best_answer) = (true, None);
-            let channels = self.roster.lock().by_preference();
+            let channels = self.endpoints.lock().by_preference();
             for channel in channels {
                 let (seen, began) = (*self.seen.lock(), Instant::now());
                 match self.attempt(&channel, path, seen, body.clone(), (retry, deadline)).await {
@@ -112,7 +112,7 @@ impl RemoteAllocator {
     /// Starts the DNS lookups of all allocators, and waits for the first result. Otherwise a slow name server would
     /// fail every command of the command line.
     async fn prepare(&self) {
-        let channels = self.roster.lock().by_preference();
+        let channels = self.endpoints.lock().by_preference();
         channels.iter().map(Channel::prepare).collect::<FuturesUnordered<_>>().next().await;
     }
 
@@ -136,7 +136,7 @@ impl RemoteAllocator {
         };
         let answer = channel.call_unless(path, headers, body, shortest.max(deadline - began), hopeless).await;
         if answer.is_ok() || began.elapsed() >= shortest / 2 {
-            self.roster.lock().set_avoided(channel.address(), answer.is_err());
+            self.endpoints.lock().set_avoided(channel.address(), answer.is_err());
         }
         answer
     }
@@ -146,7 +146,7 @@ impl RemoteAllocator {
         if has_leader || retry == Retry::Soon {
             return has_leader;
         }
-        let mut others = self.roster.lock().by_preference();
+        let mut others = self.endpoints.lock().by_preference();
         others.retain(|other| other.address() != channel.address());
         let is_led = join_all(others.iter().map(|other| self.has_leader(other, within))).await.contains(&true);
         // Ask the called member again: the whole group may have recovered in the meantime.
@@ -161,10 +161,10 @@ impl RemoteAllocator {
     /// Probes the members that are avoided after a slow failure, so that no command has to wait to find out whether
     /// they work again.
     pub(super) async fn retry_avoided(&self) {
-        let avoided = self.roster.lock().avoided();
+        let avoided = self.endpoints.lock().avoided();
         let retried = avoided.iter().map(|channel| async {
             if self.has_leader(channel, self.round_trip.scale(ATTEMPT_TIMEOUT)).await {
-                self.roster.lock().set_avoided(channel.address(), false);
+                self.endpoints.lock().set_avoided(channel.address(), false);
             }
         });
         join_all(retried).await;

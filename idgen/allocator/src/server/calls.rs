@@ -21,8 +21,8 @@ use super::super::group::{Group, Outcome};
 use super::super::member::AllocatorMember;
 use super::super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::super::rpc::{
-    CLUSTER, CONFIRMED, GrantsRequest, JoinRequest, LEADER, LEADERLESS, MAX_REQUEST, OriginRequest, REFUSED, Refusal,
-    RefusalKind, Replacement, SENDER, Standing, TARGET, TIMELINE, VOTERS, path, put,
+    CLUSTER, CONFIRMED, GrantsRequest, JoinRequest, LEADER, LEADERLESS, MAX_REQUEST, OriginRequest, REFUSED,
+    RecoveryState, Refusal, RefusalKind, Replacement, SENDER, TARGET, TIMELINE, VOTERS, path, put,
 };
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
@@ -30,7 +30,7 @@ use crate::admin_log::is_administrative;
 use crate::ports::coordination::{Allocator, CoordinationError, Listed, MemberChange};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
-use crate::trail::Progress;
+use crate::recent_entries::Progress;
 
 /// The largest message between members except snapshots, in bytes: 300 entries, each with a command of the largest
 /// size.
@@ -219,7 +219,7 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
             group.note_candidate(&request);
             encoded(raft.vote(request).await)
         }
-        path::TRANSFER if group.standing() != Standing::Whole => Err(group.lacks_entries()),
+        path::TRANSFER if group.recovery_state() != RecoveryState::Whole => Err(group.lacks_entries()),
         path::TRANSFER => match group.follow_hand_over(decoded(&body)?).await {
             Ok(()) => Ok(Bytes::new()),
             Err(why) => Err(Refusal::new(RefusalKind::Unavailable, why)),
@@ -237,7 +237,7 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
             drop(body);
             group.check_can_call(request.vote.leader_id.voted_for)?;
             let term = request.vote.leader_id.term;
-            let must_fit = headers.contains_key(CONFIRMED) && group.standing() == Standing::Whole;
+            let must_fit = headers.contains_key(CONFIRMED) && group.recovery_state() == RecoveryState::Whole;
             let appended = raft.append_entries(request).await.map(Appended::from);
             if must_fit && matches!(appended, Ok(Appended::Conflict)) {
                 group.distrust_data("the log of this member went back: it lacks entries that it has confirmed").await;

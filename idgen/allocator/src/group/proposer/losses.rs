@@ -35,7 +35,7 @@ impl Proposer {
             let Some((creation, never_existed)) = command.creation() else { continue };
             follows_loss |= self.state.read(|replica| replica.state.restored_at_ms()) > 0;
             let guarded = Command::Create { creation: creation.clone(), never_existed };
-            let is_readable = !self.survey.knows_older_than(guarded.entry_version());
+            let is_readable = !self.poller.knows_older_than(guarded.entry_version());
             *command = if follows_loss && is_readable { guarded } else { creation.into() };
         }
     }
@@ -60,9 +60,9 @@ impl Proposer {
 
     /// Chooses the command that skips the IDs that lost log entries may have granted.
     pub(in crate::group) async fn skip_for(&self, loss: Loss) -> Command {
-        self.survey.ask().await;
+        self.poller.ask().await;
         let last_ms = self.state.read(|replica| replica.state.clock_ms());
-        let time = self.survey.time().filter(|time| time.is_agreed);
+        let time = self.poller.time().filter(|time| time.is_agreed);
         let knows_age = time.is_some_and(|time| last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
         let loss = match loss {
             _ if knows_age => loss,
@@ -71,7 +71,7 @@ impl Proposer {
         };
         // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
         // down: if that member runs an older version, it needs an upgrade to catch up.
-        match (self.survey.knows_older_than(Command::Recover(loss).entry_version()), loss) {
+        match (self.poller.knows_older_than(Command::Recover(loss).entry_version()), loss) {
             (false, _) => Command::Recover(loss),
             (true, Loss::Copy) => Command::Restore,
             (true, _) => Command::Repair,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use stint_idgen::allocator::{Command, NamespaceName, Setting, State};
 
-use crate::trail::Position;
+use crate::recent_entries::Position;
 
 /// What the sender of a command knew of the setting that it overwrites.
 #[derive(Debug)]

@@ -10,9 +10,9 @@ use stint_testbed::wait_for;
 use super::cluster::TestCluster;
 use crate::group::Group;
 use crate::ports::coordination::{Allocator, MemberChange};
+use crate::recent_entries::Progress;
 use crate::rpc::batch;
 use crate::testing::{create_orders, first, orders, take};
-use crate::trail::Progress;
 
 /// A group whose leader has a window of 1,000 IDs, and that leader.
 async fn with_window(size: u64) -> (TestCluster, Arc<Group>) {

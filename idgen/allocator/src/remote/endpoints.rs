@@ -8,7 +8,7 @@ use crate::transport::{Connections, Dial};
 
 /// The connections to the allocators, and which one is asked first.
 #[derive(Debug)]
-pub(super) struct Roster {
+pub(super) struct Endpoints {
     /// The connections: first to the configured addresses, then to the voters that the group has reported.
     channels: Vec<Channel>,
     configured: usize,
@@ -19,9 +19,9 @@ pub(super) struct Roster {
     connections: Connections,
 }
 
-impl Roster {
+impl Endpoints {
     pub(super) fn new(addresses: &[String], dialer: Arc<dyn Dial>, connections: Connections) -> Self {
-        let mut roster = Self {
+        let mut endpoints = Self {
             channels: Vec::new(),
             configured: addresses.len(),
             preferred: 0,
@@ -29,8 +29,8 @@ impl Roster {
             dialer,
             connections,
         };
-        roster.channels = addresses.iter().map(|address| roster.channel(address)).collect();
-        roster
+        endpoints.channels = addresses.iter().map(|address| endpoints.channel(address)).collect();
+        endpoints
     }
 
     /// The connection to any address.

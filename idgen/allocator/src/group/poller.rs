@@ -17,7 +17,7 @@ use super::distance::RoundTrips;
 use crate::network::Peers;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Condition;
-use crate::rpc::{Hello, Standing};
+use crate::rpc::{Hello, RecoveryState};
 use crate::state_machine::{Raft, StateMachine};
 use crate::types::{Member, NodeId};
 
@@ -33,7 +33,7 @@ pub(super) type Answers = BTreeMap<NodeId, Option<Hello>>;
 
 /// What this member knows about the others.
 #[derive(Debug)]
-pub(super) struct Survey {
+pub(super) struct PeerPoller {
     node_id: NodeId,
     raft: Raft,
     state: StateMachine,
@@ -54,7 +54,7 @@ pub(super) struct MajorityTime {
     pub(super) is_agreed: bool,
 }
 
-impl Survey {
+impl PeerPoller {
     pub(super) fn new(node_id: NodeId, raft: Raft, state: StateMachine, peers: Peers, clock: Arc<dyn Clock>) -> Self {
         Self {
             node_id,
@@ -83,11 +83,11 @@ impl Survey {
     async fn ask_one(&self, node_id: NodeId, member: &Member) -> (NodeId, Option<Hello>) {
         let asked = self.clock.monotonic();
         let within = self.peers.round_trip().scale(ANSWER_TIMEOUT);
-        let own = self.state.trail().last();
+        let own = self.state.recent_entries().last();
         let mut hello = timeout(within, self.peers.hello_at(&member.address, own)).await.ok().and_then(Result::ok);
         if let Some(Hello { position: Some(theirs), has_other_history, .. }) = &mut hello {
             // Check for diverged logs on this side too: only the member with the longer log can compare both positions.
-            *has_other_history |= self.state.trail().contradicts(*theirs);
+            *has_other_history |= self.state.recent_entries().contradicts(*theirs);
         }
         let arrived = self.clock.monotonic();
         // If this process was suspended meanwhile, the answer can be older than the timeout.
@@ -110,7 +110,7 @@ impl Survey {
         self.last
             .lock()
             .get(&node_id)
-            .is_some_and(|(hello, _)| hello.standing != Standing::Whole || hello.has_other_history)
+            .is_some_and(|(hello, _)| hello.recovery_state != RecoveryState::Whole || hello.has_other_history)
     }
 
     pub(super) fn has_other_history(&self, node_id: NodeId) -> bool {

@@ -11,7 +11,7 @@ use crate::types::NodeId;
 const MAX_DOUBLINGS: u32 = 5;
 
 #[derive(Debug, Default)]
-pub(super) struct Waits {
+pub(super) struct TransferBackoff {
     /// The last known leader, and since when it has led.
     leader: Option<(NodeId, Duration)>,
     /// How often each member has lost the lead.
@@ -21,7 +21,7 @@ pub(super) struct Waits {
     well_since: BTreeMap<NodeId, Duration>,
 }
 
-impl Waits {
+impl TransferBackoff {
     /// Notes the current leader, if one is known. A member that has led for the longest wait is forgiven its losses.
     pub(super) fn note_leader(&mut self, now: Duration, leader: Option<NodeId>, shortest: Duration) {
         let Some(leader) = leader else { return };
@@ -74,30 +74,30 @@ mod tests {
 
     #[test]
     fn the_wait_doubles_from_the_second_loss_up_to_its_limit_until_the_member_has_led_for_as_long() {
-        let (mut waits, seconds) = (Waits::default(), Duration::from_secs);
+        let (mut backoff, seconds) = (TransferBackoff::default(), Duration::from_secs);
         let after_each_loss = [0; 8].map(|now| {
             for leader in [Some(3), None, Some(3), None, Some(1)] {
-                waits.note_leader(seconds(now), leader, WAIT);
+                backoff.note_leader(seconds(now), leader, WAIT);
             }
-            waits.wait(3, WAIT).as_secs()
+            backoff.wait(3, WAIT).as_secs()
         });
         assert_eq!(after_each_loss, [30, 60, 120, 240, 480, 960, 960, 960]);
         let while_leading = [0, 959, 960].map(|now| {
-            waits.note_leader(seconds(now), Some(3), WAIT);
-            waits.wait(3, WAIT).as_secs()
+            backoff.note_leader(seconds(now), Some(3), WAIT);
+            backoff.wait(3, WAIT).as_secs()
         });
         assert_eq!(while_leading, [960, 960, 30]);
     }
 
     #[test]
     fn a_member_must_be_well_without_a_break_and_within_one_term() {
-        let mut waits = Waits::default();
+        let mut backoff = TransferBackoff::default();
         let looks =
             [(0, 1, true), (10, 1, true), (11, 1, false), (12, 1, true), (20, 1, true), (21, 2, true), (25, 2, true)];
         let well_for = looks.map(|(now, term, is_well)| {
             let now = Duration::from_secs(now);
-            waits.note_well(now, Some(term), &is_well.then_some(3).into_iter().collect());
-            waits.well_for(now, 3).as_secs()
+            backoff.note_well(now, Some(term), &is_well.then_some(3).into_iter().collect());
+            backoff.well_for(now, 3).as_secs()
         });
         assert_eq!(well_for, [0, 10, 0, 0, 8, 0, 4]);
     }

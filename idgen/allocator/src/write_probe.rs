@@ -29,7 +29,7 @@ pub(crate) async fn tested_status(
         Ok(committed) => committed.err().map(|error| Chain(&error).to_string()),
         Err(_) => Some(format!("a commit takes longer than {} s", WRITTEN_WITHIN.as_secs())),
     };
-    // Finds members whose log index didn't move during the trial. A member without an index is already reported as
+    // Finds members whose log index didn't move during the probe. A member without an index is already reported as
     // down, and a member that is catching up is reported for its lag.
     let has_written_nothing = |member: &MemberStatus| {
         let earlier = before.members.iter().find(|earlier| earlier.node_id == member.node_id);

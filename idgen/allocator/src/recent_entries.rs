@@ -39,7 +39,7 @@ pub(crate) struct Progress {
 
 /// The last applied entries, the oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Trail(VecDeque<Position>);
+pub(crate) struct RecentEntries(VecDeque<Position>);
 
 impl Position {
     pub(crate) fn after(id: LogId, state: &State) -> Self {
@@ -73,7 +73,7 @@ impl Progress {
     }
 }
 
-impl Trail {
+impl RecentEntries {
     pub(crate) fn push(&mut self, position: Position) {
         if self.0.len() == KEPT {
             self.0.pop_front();
@@ -112,9 +112,9 @@ mod tests {
 
     #[test]
     fn a_lost_entry_is_noticed_even_if_the_log_has_grown_past_it_again() {
-        let mut trail = Trail::default();
+        let mut recent_entries = RecentEntries::default();
         for (term, index, clock_ms) in [(1, 10, 100), (1, 11, 200), (2, 12, 200), (2, 13, 900), (2, 14, 950)] {
-            trail.push(position(term, index, clock_ms));
+            recent_entries.push(position(term, index, clock_ms));
         }
         for ((term, index, clock_ms), expected) in [
             ((1, 3, 50), None),
@@ -125,7 +125,7 @@ mod tests {
             ((1, 99, 800), Some(200)),
             ((1, 10, 70), Some(0)),
         ] {
-            assert_eq!(trail.lacks_since_ms(position(term, index, clock_ms)), expected, "entry {index}");
+            assert_eq!(recent_entries.lacks_since_ms(position(term, index, clock_ms)), expected, "entry {index}");
         }
     }
 }
