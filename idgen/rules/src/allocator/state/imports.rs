@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::namespaces::Namespace;
 use super::patterns::Pattern;
 use super::shapes::Shaped;
-use super::skips::{Gap, Restores};
+use super::skips::{Restores, SkipSize};
 use super::{MAX_NAMESPACES, Pools, State};
 use crate::allocator::export::{ExportedGroup, ExportedNamespace, More, Part};
 use crate::allocator::stamp::MAX_DRIFT_MS;
@@ -75,9 +75,9 @@ impl State {
             (None, _) => return Err(Refusal::BadExport),
             (Some(import), _) if import.time_ms != step.time_ms => return Err(Refusal::GroupIsUsed),
             (Some(Import { is_finished: true, .. }), _) | (Some(_), Part::Begin(_)) => {}
-            (Some(import), Part::Namespaces(some)) => self.import_namespaces(some, Gap::of_age(import.age_ms))?,
+            (Some(import), Part::Namespaces(some)) => self.import_namespaces(some, SkipSize::of_age(import.age_ms))?,
             (Some(import), Part::More(some) | Part::WithCompact(some)) => {
-                some.iter().try_for_each(|more| self.import_more(more, Gap::of_age(import.age_ms)))?;
+                some.iter().try_for_each(|more| self.import_more(more, SkipSize::of_age(import.age_ms)))?;
             }
             (Some(_), Part::Pool(pool)) => self.import_pool(pool)?,
             (Some(import), Part::End) => self.recovery.import = Some(Import { is_finished: true, ..import }),
@@ -104,13 +104,13 @@ impl State {
         self.recovery.import = Some(Import { time_ms: group.time_ms, age_ms, is_finished: false });
         self.timeline = self.timeline.max(group.timeline);
         self.pools.epochs = group.epochs.clone();
-        self.restores.add(self.clock_ms, group.skipped.saturating_add(Gap::of_age(age_ms).ids), group.repaired);
+        self.restores.add(self.clock_ms, group.skipped.saturating_add(SkipSize::of_age(age_ms).ids), group.repaired);
         self.end_all_leases();
         self.delay_leases();
         Ok(())
     }
 
-    fn import_namespaces(&mut self, exported: &[ExportedNamespace], gap: Gap) -> Result<(), Refusal> {
+    fn import_namespaces(&mut self, exported: &[ExportedNamespace], size: SkipSize) -> Result<(), Refusal> {
         let all: Vec<_> = exported.iter().map(Namespace::imported).collect::<Option<_>>().ok_or(Refusal::BadExport)?;
         let new = exported.iter().filter(|it| !self.namespaces.contains_key(&it.name)).count();
         if new > 0 && !self.patterns.is_empty() {
@@ -120,7 +120,7 @@ impl State {
             return Err(Refusal::TooManyNamespaces(MAX_NAMESPACES));
         }
         for (ExportedNamespace { name, created_with, ordered, paused, .. }, mut namespace) in exported.iter().zip(all) {
-            let is_paused = *paused || !namespace.skip_gap(name, gap);
+            let is_paused = *paused || !namespace.skip_lost(name, size);
             if let Some(known) = self.namespaces.get_mut(name) {
                 known.floor = namespace.floor.clamp(known.floor, known.spec.counter_limit());
                 continue;
@@ -135,7 +135,7 @@ impl State {
         Ok(())
     }
 
-    fn import_more(&mut self, more: &More, gap: Gap) -> Result<(), Refusal> {
+    fn import_more(&mut self, more: &More, size: SkipSize) -> Result<(), Refusal> {
         match more {
             More::Shaped { namespace, .. } if self.shaped.contains_key(&namespace.name) => {}
             More::Pattern { template, .. } | More::CompactPattern { template, .. }
@@ -145,12 +145,15 @@ impl State {
                 return Err(Refusal::BadExport);
             }
             More::Compact { namespace } => {
-                self.import_namespaces(&[ExportedNamespace { ordered: true, paused: true, ..namespace.clone() }], gap)?;
+                self.import_namespaces(
+                    &[ExportedNamespace { ordered: true, paused: true, ..namespace.clone() }],
+                    size,
+                )?;
                 self.compact.namespaces.insert(namespace.name.clone());
             }
             &More::CompactPattern { ref template, max_namespaces, first_max } => {
                 let paused = ExportedNamespace { ordered: true, paused: true, ..template.clone() };
-                self.import_more(&More::Pattern { template: paused, max_namespaces, first_max }, gap)?;
+                self.import_more(&More::Pattern { template: paused, max_namespaces, first_max }, size)?;
                 self.compact.patterns.insert(template.name.clone());
             }
             More::Shaped { namespace, shape, key, needs_floor } => {
@@ -162,7 +165,7 @@ impl State {
                     return Err(Refusal::BadExport);
                 }
                 let paused = namespace.paused || is_periodic;
-                self.import_namespaces(&[ExportedNamespace { paused, ..namespace.clone() }], gap)?;
+                self.import_namespaces(&[ExportedNamespace { paused, ..namespace.clone() }], size)?;
                 self.shaped.insert(namespace.name.clone(), shaped);
             }
             &More::Pattern { ref template, max_namespaces, first_max } => {
@@ -170,7 +173,7 @@ impl State {
                 let template = Namespace { floor, ..Namespace::new(spec) };
                 let pattern = Pattern { template, ordered, paused, namespaces: 0, max_namespaces, first_max };
                 let mut pattern = self.admit_pattern(prefix, pattern)?;
-                pattern.skip_gap(prefix, gap);
+                pattern.skip_lost(prefix, size);
                 self.patterns.insert(prefix.clone(), pattern);
             }
         }

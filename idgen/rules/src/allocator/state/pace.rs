@@ -43,13 +43,13 @@ pub struct Pace {
     /// The state's record of restores when the buckets were created. A further restore resets the buckets.
     restores: Restores,
     /// The tokens charged for the IDs that restores have skipped. Each namespace's buckets start that much emptier.
-    skipped: Taken,
-    namespaces: BTreeMap<NamespaceName, Taken>,
+    skipped: UsedTokens,
+    namespaces: BTreeMap<NamespaceName, UsedTokens>,
 }
 
 /// How many tokens (IDs) were used up in each of the two buckets at the monotonic time `at_ms`.
 #[derive(Clone, Copy, Debug)]
-struct Taken {
+struct UsedTokens {
     ids: [u64; 2],
     at_ms: u64,
 }
@@ -61,8 +61,8 @@ impl Pace {
         // Skipped IDs cost tokens like granted IDs. A second restore of the same backup skips only slightly further
         // than the first did, and must still pass all IDs that were granted in between.
         let restores = state.restores;
-        let skipped = Taken { ids: [0; 2], at_ms: restores.at_ms }.plus(restores.skipped).refilled(state.clock_ms);
-        Self { restores, skipped: Taken { at_ms: millis(monotonic), ..skipped }, namespaces: BTreeMap::new() }
+        let skipped = UsedTokens { ids: [0; 2], at_ms: restores.at_ms }.plus(restores.skipped).refilled(state.clock_ms);
+        Self { restores, skipped: UsedTokens { at_ms: millis(monotonic), ..skipped }, namespaces: BTreeMap::new() }
     }
 
     /// Applies the rate limit. Returns a reply if the command must not be added to the log now, and otherwise counts
@@ -81,13 +81,13 @@ impl Pace {
             self.namespaces.retain(|name, _| state.namespaces.contains_key(name));
         }
         let granted = state.namespaces.get(name).map_or(0, |namespace| namespace.totals.granted);
-        let taken = self.namespaces.entry(name.clone()).or_insert_with(|| self.skipped.plus(granted));
-        *taken = taken.refilled(millis(monotonic));
-        let ms = taken.wait_ms(ids);
+        let used = self.namespaces.entry(name.clone()).or_insert_with(|| self.skipped.plus(granted));
+        *used = used.refilled(millis(monotonic));
+        let ms = used.wait_ms(ids);
         if ms > 0 {
             return Some(Reply::Wait { ms });
         }
-        *taken = taken.plus(ids);
+        *used = used.plus(ids);
         None
     }
 }
@@ -117,7 +117,7 @@ fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceN
     }
 }
 
-impl Taken {
+impl UsedTokens {
     /// Takes `ids` more tokens from both buckets, at most until they are empty.
     fn plus(self, ids: u64) -> Self {
         Self { ids: [0, 1].map(|n| self.ids[n].saturating_add(ids).min(BUCKETS[n].size)), ..self }

@@ -10,7 +10,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::namespaces::{Namespace, Order};
-use super::skips::Gap;
+use super::skips::SkipSize;
 use super::{MAX_NAMESPACES, State};
 use crate::allocator::{NamespaceName, NamespaceSpec, NamespaceTotals, PatternAction, Refusal, Reply};
 
@@ -97,8 +97,8 @@ impl Pattern {
 
     /// Makes the pattern's future namespaces skip the IDs that a restore may have lost. Pauses the pattern if too few
     /// IDs are left.
-    pub(super) fn skip_gap(&mut self, prefix: &NamespaceName, gap: Gap) {
-        self.paused = self.paused || !self.template.skip_gap(prefix, gap);
+    pub(super) fn skip_lost(&mut self, prefix: &NamespaceName, size: SkipSize) {
+        self.paused = self.paused || !self.template.skip_lost(prefix, size);
     }
 
     /// Makes a new namespace skip the IDs that its pattern has skipped, even if their settings differ. Returns whether

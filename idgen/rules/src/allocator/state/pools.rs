@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::State;
-use super::workers::{MAX_WORKER_HOLDERS, Terms, WorkerStatus, Workers};
+use super::workers::{LeaseContext, MAX_WORKER_HOLDERS, WorkerStatus, Workers};
 use crate::allocator::export::ExportedPool;
 use crate::allocator::{Command, NamespaceName, PoolAction, Refusal, Reply};
 use crate::snowflake::{Epoch, Epochs, WORKERS, WorkerId, WorkerRange};
@@ -121,16 +121,16 @@ impl State {
             }
             None => return self.pools.create(name, &action),
         };
-        let terms = Terms { now_ms, earliest_ms: self.recovery.leases_from_ms, range, epoch, most_holders };
+        let context = LeaseContext { now_ms, earliest_ms: self.recovery.leases_from_ms, range, epoch, most_holders };
         match action {
             PoolAction::Create(wanted) if wanted == range => Ok(Reply::Pool { created: false }),
             PoolAction::Create(_) => Err(Refusal::PoolDiffers { name, workers: range }),
             PoolAction::Resize(wanted) => Ok(self.pools.resize(&name, wanted)),
             PoolAction::Lease { holder, label, request, duration_ms } => {
-                workers.request(terms, (holder, &label), request, duration_ms)
+                workers.request(context, (holder, &label), request, duration_ms)
             }
             PoolAction::Renew { holder, worker, lease, duration_ms } => {
-                workers.renew(terms, holder, (worker, lease), duration_ms)
+                workers.renew(context, holder, (worker, lease), duration_ms)
             }
             PoolAction::Release { holder, worker, lease } => workers.release(now_ms, holder, (worker, lease)),
         }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::State;
 use super::imports::Import;
-use super::skips::Gap;
+use super::skips::SkipSize;
 use super::workers::MAX_WAIT_MS;
 use crate::allocator::stamp::MAX_DRIFT_MS;
 use crate::allocator::{Loss, NamespaceName, Refusal, Reply};
@@ -79,22 +79,22 @@ impl State {
     /// After a loss of log entries, makes each namespace skip ahead or pause. `last_ms` is the timestamp of the
     /// previous entry.
     pub(super) fn recover(&mut self, last_ms: u64, loss: Loss) -> Reply {
-        let of_age = Gap::of_age(match loss {
+        let of_age = SkipSize::of_age(match loss {
             Loss::Rollback { since_ms } => self.age_ms(since_ms),
             // Before the first entry there is no time from which to count.
             Loss::Copy | Loss::Unknown if last_ms == 0 => 0,
             Loss::Copy | Loss::Unknown => self.age_ms(last_ms),
         });
-        let repaired = if loss == Loss::Unknown { Gap::of_age(self.age_ms(0)) } else { Gap::default() };
+        let repaired = if loss == Loss::Unknown { SkipSize::of_age(self.age_ms(0)) } else { SkipSize::default() };
         self.restores.add(self.clock_ms, of_age.ids, repaired.ids);
-        let gap = Gap { ids: of_age.ids + repaired.ids, links: of_age.links + repaired.links };
+        let size = SkipSize { ids: of_age.ids + repaired.ids, links: of_age.links + repaired.links };
         self.pause_periodic(!matches!(loss, Loss::Unknown | Loss::Rollback { since_ms: 0 }));
         self.pause_compact();
         for (prefix, pattern) in &mut self.patterns {
-            pattern.skip_gap(prefix, gap);
+            pattern.skip_lost(prefix, size);
         }
         for (name, namespace) in &mut self.namespaces {
-            if !self.recovery.paused.contains(name) && !namespace.skip_gap(name, gap) {
+            if !self.recovery.paused.contains(name) && !namespace.skip_lost(name, size) {
                 self.recovery.paused.insert(name.clone());
             }
         }

@@ -61,13 +61,13 @@ pub(super) struct Restores {
 
 /// How many IDs may have been granted in a part of the log that is lost.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Gap {
+pub(super) struct SkipSize {
     /// The number of IDs to skip in each namespace other than `links`.
     pub(super) ids: u64,
     pub(super) links: u64,
 }
 
-impl Gap {
+impl SkipSize {
     /// How many IDs may have been granted since a backup of this age was made.
     pub(super) fn of_age(age_ms: u64) -> Self {
         Self { ids: forgotten_ids(age_ms, true), links: forgotten_links(age_ms, true) }
@@ -110,7 +110,7 @@ impl State {
             self.pause_periodic(false);
             self.pause_compact();
             for (prefix, pattern) in &mut self.patterns {
-                pattern.skip_gap(prefix, Gap::of_age(since_ms));
+                pattern.skip_lost(prefix, SkipSize::of_age(since_ms));
             }
         }
         Reply::Skipped
@@ -138,7 +138,7 @@ impl State {
             }
         }
         for (prefix, pattern) in &mut self.patterns {
-            pattern.skip_gap(prefix, Gap { ids, links: 0 });
+            pattern.skip_lost(prefix, SkipSize { ids, links: 0 });
         }
         reply
     }
@@ -152,14 +152,14 @@ impl Namespace {
     }
 
     /// Skips the IDs that a restore may have lost. Returns `false` and changes nothing if too few IDs are left.
-    pub(super) fn skip_gap(&mut self, name: &NamespaceName, gap: Gap) -> bool {
+    pub(super) fn skip_lost(&mut self, name: &NamespaceName, size: SkipSize) -> bool {
         if name.is_links() {
             // `links` always skips and never pauses, because no operator could know at which link key to resume.
-            self.skip(gap.links, true);
+            self.skip(size.links, true);
             return true;
         }
         // With at most 2^32 counters left, even the smallest skip would use up a large part of them.
-        self.spec.counter_limit().saturating_sub(self.floor) > 1 << 32 && self.skip_if_there_is_room(gap.ids)
+        self.spec.counter_limit().saturating_sub(self.floor) > 1 << 32 && self.skip_if_there_is_room(size.ids)
     }
 
     /// Skips IDs that were most likely never granted, unless that takes more than half of the remaining ones. Otherwise

@@ -81,7 +81,7 @@ pub(in crate::allocator) struct Workers {
 
 /// The current time and the pool's settings, with which a request for a lease is decided.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Terms {
+pub(super) struct LeaseContext {
     pub(super) now_ms: u64,
     /// No new worker lease begins before this Unix millisecond.
     pub(super) earliest_ms: u64,
@@ -155,13 +155,13 @@ impl Workers {
     /// again, and lower numbers are refused as stale. As with grants, refusals are remembered too.
     pub(super) fn request(
         &mut self,
-        terms: Terms,
+        context: LeaseContext,
         (holder, label): (HolderId, &str),
         request: u64,
         duration_ms: u64,
     ) -> Result<Reply, Refusal> {
-        self.forget_silent(terms.now_ms);
-        let known = self.touch(holder, terms.now_ms);
+        self.forget_silent(context.now_ms);
+        let known = self.touch(holder, context.now_ms);
         let last = known.map_or(0, |known| known.request);
         if request < last || request == 0 {
             return Err(Refusal::StaleRequest { last });
@@ -170,33 +170,33 @@ impl Workers {
             let same = known.duration_ms == duration_ms;
             return if same { Ok(known.reply.clone()) } else { Err(Refusal::RequestReused(request)) };
         }
-        let leased = self.lease(terms, holder, label, duration_ms);
-        let reply = leased.map_or_else(Reply::Refused, |lease| terms.reply(lease, Reply::WorkerLeased));
-        let last = LastRequest { seen_ms: terms.now_ms, request, duration_ms, reply: reply.clone() };
-        self.answer(holder, last, terms.most_holders);
+        let leased = self.lease(context, holder, label, duration_ms);
+        let reply = leased.map_or_else(Reply::Refused, |lease| context.reply(lease, Reply::WorkerLeased));
+        let last = LastRequest { seen_ms: context.now_ms, request, duration_ms, reply: reply.clone() };
+        self.answer(holder, last, context.most_holders);
         Ok(reply)
     }
 
     /// Moves the end of a live lease. It never moves back, so a late retry does no harm.
     pub(super) fn renew(
         &mut self,
-        terms: Terms,
+        context: LeaseContext,
         holder: HolderId,
         (worker, lease): (WorkerId, LeaseId),
         duration_ms: u64,
     ) -> Result<Reply, Refusal> {
         check_duration(duration_ms)?;
-        let now_ms = terms.now_ms;
+        let now_ms = context.now_ms;
         self.touch(holder, now_ms);
         let slot = self.slot(holder, worker, lease)?;
-        if !slot.is_live(now_ms) || !terms.range.contains(worker) {
+        if !slot.is_live(now_ms) || !context.range.contains(worker) {
             return Err(Refusal::LeaseNotLive(lease));
         }
         let from_ms = slot.not_before_ms.max(now_ms);
         slot.lease_until_ms = slot.lease_until_ms.max(from_ms.saturating_add(duration_ms));
         let renewed = slot.granted(worker, now_ms);
         self.renewed = self.renewed.saturating_add(1);
-        Ok(terms.reply(renewed, Reply::WorkerRenewed))
+        Ok(context.reply(renewed, Reply::WorkerRenewed))
     }
 
     /// Releases a worker ID before its lease ends. The next lease still begins after the end of this one. Repeating it
@@ -242,11 +242,17 @@ impl Workers {
     }
 
     /// Leases the worker ID that was free longest. This releases the holder's previous lease.
-    fn lease(&mut self, terms: Terms, holder: HolderId, label: &str, duration_ms: u64) -> Result<WorkerLease, Refusal> {
+    fn lease(
+        &mut self,
+        context: LeaseContext,
+        holder: HolderId,
+        label: &str,
+        duration_ms: u64,
+    ) -> Result<WorkerLease, Refusal> {
         check_duration(duration_ms)?;
-        let now_ms = terms.now_ms;
-        let (number, free_at_ms) = self.longest_free(terms.range, now_ms)?;
-        let not_before_ms = free_at_ms.max(terms.earliest_ms);
+        let now_ms = context.now_ms;
+        let (number, free_at_ms) = self.longest_free(context.range, now_ms)?;
+        let not_before_ms = free_at_ms.max(context.earliest_ms);
         let lease_until_ms =
             not_before_ms.checked_add(duration_ms).ok_or(Refusal::NoWorkerFree { free_at_ms: u64::MAX })?;
         let worker = WorkerId::new(number).expect("a range has only worker IDs");
@@ -346,7 +352,7 @@ impl Workers {
     }
 }
 
-impl Terms {
+impl LeaseContext {
     /// Wraps a lease in a reply. With the default epoch, uses the variant `plain`, which all versions can read.
     fn reply(self, lease: WorkerLease, plain: fn(WorkerLease) -> Reply) -> Reply {
         if self.epoch == Epoch::default() { plain(lease) } else { Reply::WorkerWithEpoch { lease, epoch: self.epoch } }
