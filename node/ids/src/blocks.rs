@@ -27,7 +27,7 @@ use tokio::time::timeout;
 use super::postgres_blocks::PostgresBlocks;
 use super::redis_blocks::RedisBlocks;
 pub use super::supply::BlockOptions;
-use super::supply::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
+use super::supply::{BlockSource, Ended, IdBuffer, NoBlock, TimelineWatch};
 use stint_redis::server::RedisServer;
 
 /// How long one attempt to get a block may take. A block that arrives later is never used.
@@ -37,7 +37,7 @@ const TAKE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct LaneKeys {
     lane: Lane,
-    supply: Arc<Supply>,
+    buffer: Arc<IdBuffer>,
     metrics: IdMetrics,
 }
 
@@ -81,7 +81,7 @@ impl LaneKeys {
 
     fn start(lane: Lane, source: Box<dyn BlockSource>, metrics: IdMetrics, parts: LaneParts) -> Self {
         let source = LaneSource { lane, source, metrics: metrics.clone() };
-        let supply = Supply::start(
+        let buffer = IdBuffer::start(
             NamespaceName::links(),
             Box::new(source),
             TimelineWatch::new(parts.timelines),
@@ -90,19 +90,19 @@ impl LaneKeys {
             parts.clock,
             &*parts.spawn,
         );
-        Self { lane, supply, metrics }
+        Self { lane, buffer, metrics }
     }
 
     /// Checks that the node has reserved link keys left. The error is a message for operators.
     pub fn readiness(&self) -> Result<(), String> {
-        self.supply.readiness()
+        self.buffer.readiness()
     }
 }
 
 #[async_trait]
 impl KeySource for LaneKeys {
     async fn next_key(&self) -> Result<Key, IdError> {
-        let counter = self.supply.draw(1, Pool::next).await?;
+        let counter = self.buffer.draw(1, Pool::next).await?;
         self.metrics.issued_to_links.increment(1);
         self.lane.key(counter).ok_or(IdError::Exhausted)
     }

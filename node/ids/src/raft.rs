@@ -4,13 +4,13 @@
 //! needs neither waiting nor a lock. Blocks of `links` are recorded in the database before any of their IDs is issued.
 //! Ordered namespaces have no blocks: each draw asks the allocators.
 
+mod cached_status;
 mod direct;
 mod first_use;
 mod holder;
 mod ordered;
 mod pool;
 mod seeds;
-mod stock;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -37,7 +37,7 @@ use stint_model::ports::spawn::Spawn;
 use stint_telemetry::metrics::IdMetrics;
 
 use super::breaker::Breaker;
-use super::supply::{BlockOptions, Supply, TimelineWatch};
+use super::supply::{BlockOptions, IdBuffer, TimelineWatch};
 
 /// The options of a node that gets IDs from the allocators.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ struct Context {
 #[derive(Debug)]
 pub struct RaftIds {
     context: Arc<Context>,
-    links: Option<Arc<Supply>>,
+    links: Option<Arc<IdBuffer>>,
     others: RwLock<HashMap<NamespaceName, Arc<NamespacePool>>>,
 }
 
@@ -106,7 +106,7 @@ impl RaftIds {
         });
         let links = context.fence.is_some().then(|| {
             let holder = Holder::new(NamespaceName::links(), None, None, false, Arc::clone(&context));
-            start_supply(NamespaceName::links(), holder, &context)
+            start_buffer(NamespaceName::links(), holder, &context)
         });
         Self { context, links, others: RwLock::default() }
     }
@@ -118,30 +118,30 @@ impl RaftIds {
     /// Why not: no IDs were drawn yet, or no namespace has reserved IDs left.
     pub fn readiness(&self) -> Result<(), String> {
         let others = self.others.read();
-        let supplies = || self.links.iter().chain(others.values().filter_map(|pool| pool.supply()));
-        if supplies().next().is_none() {
+        let buffers = || self.links.iter().chain(others.values().filter_map(|pool| pool.buffer()));
+        if buffers().next().is_none() {
             return Err("no IDs are reserved yet".to_owned());
         }
         // Fast path: usually the first namespace has reserved IDs, so the other namespaces aren't checked.
-        if supplies().any(|supply| supply.readiness().is_ok()) {
+        if buffers().any(|buffer| buffer.readiness().is_ok()) {
             return Ok(());
         }
-        supplies().find(|supply| supply.lacks_ids()).map_or(Ok(()), |lacking| lacking.readiness())
+        buffers().find(|buffer| buffer.lacks_ids()).map_or(Ok(()), |lacking| lacking.readiness())
     }
 
     /// How many IDs of a client's namespace this node has in reserve.
     pub fn reserved(&self, namespace: &NamespaceName) -> u64 {
-        self.others.read().get(namespace).and_then(|pool| pool.supply()).map_or(0, |supply| supply.remaining())
+        self.others.read().get(namespace).and_then(|pool| pool.buffer()).map_or(0, |buffer| buffer.remaining())
     }
 
     /// Of how many namespaces that match a pattern this node has IDs in reserve.
     pub fn tenants_with_ids(&self) -> usize {
         let others = self.others.read();
-        let supplies = others.iter().filter(|(name, pool)| pool.label != **name).filter_map(|(_, pool)| pool.supply());
-        supplies.filter(|supply| supply.remaining() > 0).count()
+        let buffers = others.iter().filter(|(name, pool)| pool.label != **name).filter_map(|(_, pool)| pool.buffer());
+        buffers.filter(|buffer| buffer.remaining() > 0).count()
     }
 
-    /// This node's supply of IDs for a namespace. It is started at the first use.
+    /// This node's buffer of IDs for a namespace. It is started at the first use.
     async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
         if let Some(pool) = self.others.read().get(namespace) {
             return Ok(Arc::clone(pool));
@@ -213,9 +213,9 @@ impl Context {
     }
 }
 
-fn start_supply(namespace: NamespaceName, holder: Holder, context: &Arc<Context>) -> Arc<Supply> {
+fn start_buffer(namespace: NamespaceName, holder: Holder, context: &Arc<Context>) -> Arc<IdBuffer> {
     let options = context.options.blocks(&namespace);
-    Supply::start(
+    IdBuffer::start(
         namespace,
         Box::new(holder),
         // A database failover needn't discard these blocks, because the allocators alone guarantee that they are
@@ -310,9 +310,9 @@ impl NamespaceSource for RaftIds {
 
     fn reopen(&self, name: &NamespaceName) {
         if let Some(pool) = self.others.read().get(name)
-            && let Some(supply) = pool.supply()
+            && let Some(buffer) = pool.buffer()
         {
-            supply.reopen();
+            buffer.reopen();
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Snowflake IDs, generated in this process with a worker ID that the allocator leases to it.
 //!
 //! **Invariant: two holders of one worker ID use separate time windows, even if their clocks are wrong.** The allocator
-//! keeps the windows apart, and `maker` issues no ID outside its own window. A task acquires, renews and releases the
+//! keeps the windows apart, and `leased_generator` issues no ID outside its own window. A task acquires, renews and releases the
 //! lease. If the wall clock is set back, no IDs are available for a while. If the clock had only been ahead before,
 //! this lasts at most as long as a lease.
 
 mod generator;
 mod lease;
-mod maker;
+mod leased_generator;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 pub use generator::{CrateGenerators, Generator, GeneratorFactory, RolledBack};
-use maker::{Maker, NotMade};
+use leased_generator::{LeasedGenerator, NotMade};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, Refusal};
 use stint_idgen::snowflake::MAX_PER_MS;
@@ -84,7 +84,7 @@ struct Shared {
 /// The current lease, if there is one.
 #[derive(Debug)]
 enum LeaseState {
-    Held(Maker),
+    Held(LeasedGenerator),
     Missing(Unavailability),
 }
 
@@ -183,9 +183,9 @@ impl SnowflakeIds {
     /// The leased worker ID and its time window, or the reason why no IDs can be generated now.
     pub fn lease(&self) -> Result<WorkerWindow, IdError> {
         match &*self.shared.lease.lock() {
-            LeaseState::Held(maker) => {
-                maker.check(&*self.shared.clock)?;
-                Ok(*maker.window())
+            LeaseState::Held(leased) => {
+                leased.check(&*self.shared.clock)?;
+                Ok(*leased.window())
             }
             LeaseState::Missing(unavailability) => Err(unavailability.clone().into()),
         }
@@ -206,13 +206,13 @@ impl Shared {
     fn take(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Unavailability> {
         while drawn.len() < count {
             let mut lease = self.lease.lock();
-            let maker = match &mut *lease {
-                LeaseState::Held(maker) => maker,
+            let leased = match &mut *lease {
+                LeaseState::Held(leased) => leased,
                 LeaseState::Missing(unavailability) => return Err(unavailability.clone()),
             };
-            let offset = if purpose == Purpose::Links { 0 } else { maker.epoch().offset() };
+            let offset = if purpose == Purpose::Links { 0 } else { leased.epoch().offset() };
             for _ in 0..CHUNK.min(count - drawn.len()) {
-                match maker.make(&*self.clock, &*self.generators) {
+                match leased.make(&*self.clock, &*self.generators) {
                     Ok(id) => drawn.push(id + offset),
                     Err(why) => return Err(self.record_unavailability(why)),
                 }

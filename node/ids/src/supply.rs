@@ -90,7 +90,7 @@ pub(super) enum NoBlock {
     #[error("{attempts} blocks in a row were behind the database's mark")]
     Behind { attempts: u32 },
     #[error("the source grants the block in {0:?}")]
-    HeldBack(Duration),
+    Throttled(Duration),
     #[error("the source has stopped granting blocks of IDs")]
     Ended(Ended),
 }
@@ -107,10 +107,10 @@ pub(super) enum Ended {
 
 /// The reserved IDs of one namespace, shared by the requests that draw IDs and the refill task.
 #[derive(Debug)]
-pub(super) struct Supply {
+pub(super) struct IdBuffer {
     namespace: NamespaceName,
     pool: Arc<Pool>,
-    /// IDs already taken from the pool, which the next [`Supply::draw_exactly`] uses first.
+    /// IDs already taken from the pool, which the next [`IdBuffer::draw_exactly`] uses first.
     leftovers: Leftovers,
     options: BlockOptions,
     metrics: IdMetrics,
@@ -130,7 +130,7 @@ pub(super) struct Supply {
     is_source_empty: AtomicBool,
     /// How often the source has throttled a request for a block. Waiting requests don't time out while this number
     /// rises.
-    held_back: AtomicU64,
+    throttled: AtomicU64,
     /// Lets requests for IDs fail immediately while no block arrives.
     breaker: Breaker,
 }
@@ -161,7 +161,7 @@ impl From<Ended> for IdError {
     }
 }
 
-impl Supply {
+impl IdBuffer {
     /// Creates an empty pool and a task that keeps it filled from `source` until the node stops. `namespace` is the
     /// name in metrics and logs. When `timeline_watch` reports a database failover, the existing blocks are discarded.
     pub(super) fn start(
@@ -174,7 +174,7 @@ impl Supply {
         spawn: &dyn Spawn,
     ) -> Arc<Self> {
         let (pool, filler) = Pool::new();
-        let supply = Arc::new(Self {
+        let buffer = Arc::new(Self {
             namespace,
             pool,
             leftovers: Leftovers::default(),
@@ -187,12 +187,12 @@ impl Supply {
             arrivals: watch::Sender::default(),
             reopened: Notify::new(),
             is_source_empty: AtomicBool::new(false),
-            held_back: AtomicU64::new(0),
+            throttled: AtomicU64::new(0),
             breaker: Breaker::default(),
         });
-        let task = Refill::new(Arc::clone(&supply), filler, source, timeline_watch, clock, spawn.stopping());
+        let task = Refill::new(Arc::clone(&buffer), filler, source, timeline_watch, clock, spawn.stopping());
         spawn.spawn("id refill", Box::pin(task.run()));
-        supply
+        buffer
     }
 
     /// Checks that reserved IDs are left. The error is a message for operators.
@@ -242,14 +242,14 @@ impl Supply {
         let may_wait = self.breaker.admits(patience);
         let mut waiting = pin!(self.wait(wanted, draw));
         loop {
-            let held_back = self.held_back.load(Ordering::Relaxed);
+            let throttled = self.throttled.load(Ordering::Relaxed);
             if let Ok(drawn) = timeout(if may_wait { patience } else { Duration::ZERO }, &mut waiting).await {
                 return drawn;
             }
             if !may_wait {
                 break;
             }
-            if self.held_back.load(Ordering::Relaxed) == held_back {
+            if self.throttled.load(Ordering::Relaxed) == throttled {
                 self.breaker.trip();
                 break;
             }

@@ -11,7 +11,7 @@ use stint_idgen::{BlockUse, IdRange, Lane};
 use stint_model::ports::entropy::random_128;
 use tokio::time::timeout;
 
-use super::stock::Stock;
+use super::cached_status::CachedStatus;
 use super::{Context, is_lost};
 use crate::supply::{BlockSource, Ended, NoBlock};
 
@@ -25,7 +25,7 @@ pub(super) struct Holder {
     id: HolderId,
     namespace: NamespaceName,
     /// How many IDs the namespace has left. `None` for link keys, which are practically unlimited.
-    stock: Option<Arc<Stock>>,
+    cached_status: Option<Arc<CachedStatus>>,
     /// The fingerprint of the encryption key, if the namespace is scrambled.
     fingerprint: Option<u64>,
     /// Whether the namespace belongs to a pattern such as `tickets.*`.
@@ -40,13 +40,13 @@ pub(super) struct Holder {
 impl Holder {
     pub(super) fn new(
         namespace: NamespaceName,
-        stock: Option<Arc<Stock>>,
+        cached_status: Option<Arc<CachedStatus>>,
         fingerprint: Option<u64>,
         has_pattern: bool,
         context: Arc<Context>,
     ) -> Self {
         let id = HolderId(u128::from_be_bytes(random_128(&*context.entropy)));
-        Self { id, namespace, stock, fingerprint, has_pattern, request: 1, grants: VecDeque::new(), context }
+        Self { id, namespace, cached_status, fingerprint, has_pattern, request: 1, grants: VecDeque::new(), context }
     }
 
     /// Requests a block with the current request number.
@@ -63,7 +63,7 @@ impl Holder {
         let allocator = &self.context.allocator;
         let grant = match allocator.submit(command).await? {
             Reply::Granted(grant) => grant,
-            Reply::Wait { ms } => return Err(NoBlock::HeldBack(Duration::from_millis(ms))),
+            Reply::Wait { ms } => return Err(NoBlock::Throttled(Duration::from_millis(ms))),
             Reply::Refused(refusal) if is_lost(&refusal) && !self.namespace.is_links() => {
                 return Err(NoBlock::Ended(Ended::Lost(refusal)));
             }
@@ -108,8 +108,8 @@ impl BlockSource for Holder {
 
     fn is_last(&self, block: IdRange, wanted: u64) -> bool {
         let wanted = wanted.min(MAX_IDS_AT_ONCE);
-        match &self.stock {
-            Some(stock) => stock.ends_with(block.len(), wanted),
+        match &self.cached_status {
+            Some(cached_status) => cached_status.ends_with(block.len(), wanted),
             None => block.len() < wanted,
         }
     }
@@ -119,9 +119,9 @@ impl BlockSource for Holder {
     }
 
     async fn max_advance(&mut self) -> u64 {
-        let Some(stock) = &self.stock else { return u64::MAX };
-        stock.refresh(&*self.context.allocator).await;
-        stock.max_advance(self.context.options.min_block)
+        let Some(cached_status) = &self.cached_status else { return u64::MAX };
+        cached_status.refresh(&*self.context.allocator).await;
+        cached_status.max_advance(self.context.options.min_block)
     }
 
     /// Reports how many IDs of the blocks were used. This is only for the allocators' statistics, so a lost report does

@@ -10,12 +10,12 @@ use stint_model::domain::periods::Periods;
 use stint_model::ports::coordination::NamespaceReport;
 use stint_model::ports::id_source::{IdError, IdRun};
 
+use super::cached_status::CachedStatus;
 use super::direct::{Counters, DirectIds, MAX_SHARED};
 use super::holder::Holder;
 use super::seeds::takes_seed;
-use super::stock::Stock;
-use super::{Context, start_supply};
-use crate::supply::Supply;
+use super::{Context, start_buffer};
+use crate::supply::IdBuffer;
 
 /// Requests for up to this many consecutive IDs are served from reserved blocks. Larger requests would too often span
 /// two blocks.
@@ -47,12 +47,12 @@ pub(super) struct NamespacePool {
 /// Where a request gets its IDs: from reserved blocks, or from the allocators each time.
 #[derive(Debug)]
 enum Source {
-    Blocks(LazySupply, Arc<Stock>),
+    Blocks(LazyBuffer, Arc<CachedStatus>),
     Ordered,
 }
 
 /// Starts to reserve blocks when it is first used.
-type LazySupply = LazyLock<Arc<Supply>, Box<dyn FnOnce() -> Arc<Supply> + Send>>;
+type LazyBuffer = LazyLock<Arc<IdBuffer>, Box<dyn FnOnce() -> Arc<IdBuffer> + Send>>;
 
 impl NamespacePool {
     /// Starts to reserve the namespace's counters, unless it is ordered. While it can take a seed, only a draw does that.
@@ -77,21 +77,21 @@ impl NamespacePool {
         let source = if status.ordered {
             Source::Ordered
         } else {
-            let stock = Arc::new(Stock::new(status));
+            let cached_status = Arc::new(CachedStatus::new(status));
             let holder = Holder::new(
                 name.clone(),
-                Some(Arc::clone(&stock)),
+                Some(Arc::clone(&cached_status)),
                 fingerprint,
                 pattern.is_some(),
                 Arc::clone(context),
             );
             let name = name.clone();
             let context = Arc::clone(context);
-            let supply: LazySupply = LazyLock::new(Box::new(move || start_supply(name, holder, &context)));
+            let buffer: LazyBuffer = LazyLock::new(Box::new(move || start_buffer(name, holder, &context)));
             if !was_seedable {
-                LazyLock::force(&supply);
+                LazyLock::force(&buffer);
             }
-            Source::Blocks(supply, stock)
+            Source::Blocks(buffer, cached_status)
         };
         Ok(Self {
             spec,
@@ -107,21 +107,21 @@ impl NamespacePool {
     }
 
     /// The reserved IDs. `None` for an ordered namespace, and until this node has begun to reserve some.
-    pub(super) fn supply(&self) -> Option<&Arc<Supply>> {
+    pub(super) fn buffer(&self) -> Option<&Arc<IdBuffer>> {
         match &self.source {
-            Source::Blocks(supply, _) => LazyLock::get(supply),
+            Source::Blocks(buffer, _) => LazyLock::get(buffer),
             Source::Ordered => None,
         }
     }
 
     /// Starts to reserve IDs, even if the namespace could take a seed. Returns whether it has all that it can get for now.
     pub(super) fn warm_up(&self) -> bool {
-        !matches!(&self.source, Source::Blocks(supply, _) if supply.lacks_ids())
+        !matches!(&self.source, Source::Blocks(buffer, _) if buffer.lacks_ids())
     }
 
     /// False if this node knows that the namespace takes no seed, without asking the allocators.
     pub(super) fn may_take_seed(&self) -> bool {
-        self.was_seedable && self.issued.get().is_none() && self.supply().is_none_or(|supply| supply.remaining() == 0)
+        self.was_seedable && self.issued.get().is_none() && self.buffer().is_none_or(|buffer| buffer.remaining() == 0)
     }
 
     /// `None` until the namespace is used, so that no pipeline draws its IDs ahead of a seed.
@@ -136,7 +136,7 @@ impl NamespacePool {
     /// Fills `ids` with reserved IDs without waiting. Returns `None` if the node has too few.
     pub(super) fn draw_reserved(&self, ids: &mut [u64]) -> Option<()> {
         let mut places = ids.iter_mut();
-        for range in self.supply()?.draw_reserved(places.len() as u64)? {
+        for range in self.buffer()?.draw_reserved(places.len() as u64)? {
             for (counter, id) in (range.start()..range.end()).zip(&mut places) {
                 *id =
                     self.scrambler.as_ref().map_or_else(|| self.spec.id(counter), |it| it.id(counter)).expect(GRANTED);
@@ -147,8 +147,10 @@ impl NamespacePool {
 
     pub(super) async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
         let ranges = match &self.source {
-            Source::Blocks(supply, stock) if count > 1 => Box::pin(self.draw_several(supply, stock, count)).await?,
-            Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
+            Source::Blocks(buffer, cached_status) if count > 1 => {
+                Box::pin(self.draw_several(buffer, cached_status, count)).await?
+            }
+            Source::Blocks(buffer, _) => buffer.draw_exactly(count).await?,
             Source::Ordered if count <= MAX_SHARED => {
                 vec![self.direct.context.ordered.take(&self.direct, count).await?]
             }
@@ -162,21 +164,26 @@ impl NamespacePool {
 
     /// Serves a request from reserved blocks. If the namespace's current status shows that the request is too large for
     /// them, it takes all `count` IDs from the allocators in one all-or-nothing command.
-    async fn draw_several(&self, supply: &LazySupply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
-        let reserved = || self.supply().map_or(0, |supply| supply.remaining());
-        if !stock.is_plenty_for(count) && count > reserved() {
-            stock.refresh(&*self.direct.context.allocator).await;
+    async fn draw_several(
+        &self,
+        buffer: &LazyBuffer,
+        cached_status: &CachedStatus,
+        count: u64,
+    ) -> Result<Vec<IdRange>, IdError> {
+        let reserved = || self.buffer().map_or(0, |buffer| buffer.remaining());
+        if !cached_status.is_plenty_for(count) && count > reserved() {
+            cached_status.refresh(&*self.direct.context.allocator).await;
             // Also count a block that may be granted to this node, but hasn't arrived yet.
-            let own = reserved() + stock.max_advance(self.direct.context.options.min_block);
-            if !stock.blocks_can_serve(count, own) {
+            let own = reserved() + cached_status.max_advance(self.direct.context.options.min_block);
+            if !cached_status.blocks_can_serve(count, own) {
                 return Ok(vec![self.direct.take(count).await?]);
             }
         }
         // The node may learn only with its next block that `max_block` was lowered.
         tokio::select! {
             biased;
-            drawn = supply.draw_exactly(count) => drawn,
-            () = stock.blocks_become_too_small_for(count) => Ok(vec![self.direct.take(count).await?]),
+            drawn = buffer.draw_exactly(count) => drawn,
+            () = cached_status.blocks_become_too_small_for(count) => Ok(vec![self.direct.take(count).await?]),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The trait of the number generator, implemented by the crate `snowflake-rs`. A simulation can use a generator with
 //! its own clock instead.
 //!
-//! Nothing relies on the generator being correct: `maker` checks each number, and decides when to call the generator.
+//! Nothing relies on the generator being correct: `leased_generator` checks each number, and decides when to call the generator.
 //! Without these checks, a clock that jumps would repeat IDs or block a thread.
 
 use std::fmt;

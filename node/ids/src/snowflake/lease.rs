@@ -13,7 +13,7 @@ use stint_model::ports::id_source::SnowflakeError;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::maker::Maker;
+use super::leased_generator::LeasedGenerator;
 use super::{LeaseState, Shared, Unavailability};
 
 /// How often the lease is checked. Timers stop while the machine sleeps, but leases don't.
@@ -34,7 +34,7 @@ struct Holder {
 }
 
 /// Exponential backoff between retries.
-struct Pauses(Duration);
+struct Backoff(Duration);
 
 /// Why a request has no answer.
 #[derive(Debug, thiserror::Error)]
@@ -65,9 +65,9 @@ async fn keep_lease(shared: &Shared, holder: &mut Holder) {
     loop {
         let (window, epoch) = lease(shared, holder).await;
         tracing::info!(worker = %window.worker(), lease = window.lease().0, "leased a worker ID");
-        let mut maker = Maker::new(window, &*shared.generators);
-        maker.move_epoch(epoch);
-        shared.set_lease(LeaseState::Held(maker));
+        let mut leased = LeasedGenerator::new(window, &*shared.generators);
+        leased.move_epoch(epoch);
+        shared.set_lease(LeaseState::Held(leased));
         keep_renewing(shared, holder.id).await;
         let (worker, lease) = (window.worker(), window.lease().0);
         tracing::warn!(%worker, lease, "the worker lease has ended; requesting another one");
@@ -80,7 +80,7 @@ async fn keep_lease(shared: &Shared, holder: &mut Holder) {
 /// The request number stays the same until an answer arrives. So if an answer is lost, the next attempt returns the
 /// same lease, and no worker ID is blocked unused. A refusal is also an answer, so the next attempt has a new number.
 async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
-    let mut pauses = Pauses(FIRST_PAUSE);
+    let mut backoff = Backoff(FIRST_PAUSE);
     loop {
         holder.request += 1;
         let sent_at = shared.clock.monotonic();
@@ -90,13 +90,13 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
             request: holder.request,
             duration_ms: shared.duration_ms(),
         };
-        let refusal = match lease_in(submit_until_answered(shared, &command, &mut pauses).await) {
+        let refusal = match lease_in(submit_until_answered(shared, &command, &mut backoff).await) {
             Ok((granted, epoch)) => {
                 let window = WorkerWindow::new(&granted, sent_at);
                 if window.may_issue(shared.clock.monotonic()) {
                     return (window, epoch);
                 }
-                pauses.pause().await;
+                backoff.pause().await;
                 continue;
             }
             Err(refusal) => refusal,
@@ -108,12 +108,12 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
             }
             refusal => Unavailability::Refused(refusal),
         }));
-        pauses.pause().await;
+        backoff.pause().await;
     }
 }
 
 /// Sends `command` until it is answered.
-async fn submit_until_answered(shared: &Shared, command: &Command, pauses: &mut Pauses) -> Reply {
+async fn submit_until_answered(shared: &Shared, command: &Command, backoff: &mut Backoff) -> Reply {
     let mut is_failing = false;
     loop {
         match request(shared, command).await {
@@ -124,7 +124,7 @@ async fn submit_until_answered(shared: &Shared, command: &Command, pauses: &mut 
                 }
             }
         }
-        pauses.pause().await;
+        backoff.pause().await;
     }
 }
 
@@ -135,7 +135,7 @@ async fn request(shared: &Shared, command: &Command) -> Result<Reply, RequestErr
 
 /// Renews the current lease until it has expired or is lost.
 async fn keep_renewing(shared: &Shared, holder: HolderId) {
-    let mut pauses = Pauses(FIRST_PAUSE);
+    let mut backoff = Backoff(FIRST_PAUSE);
     while let Some(window) = shared.window() {
         let now = shared.clock.monotonic();
         shared.metrics.set_lease_remaining(window.stop_at().saturating_sub(now));
@@ -147,17 +147,17 @@ async fn keep_renewing(shared: &Shared, holder: HolderId) {
         // as the allocators' time has caught up.
         if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() {
             match renew(shared, holder, &window, now).await {
-                Ok(true) if pauses.0 == FIRST_PAUSE => {}
+                Ok(true) if backoff.0 == FIRST_PAUSE => {}
                 Ok(true) => {
                     tracing::info!("the worker lease is renewed again");
-                    pauses = Pauses(FIRST_PAUSE);
+                    backoff = Backoff(FIRST_PAUSE);
                 }
                 Ok(false) => return,
                 Err(error) => {
-                    if pauses.0 == FIRST_PAUSE {
+                    if backoff.0 == FIRST_PAUSE {
                         tracing::warn!(error = %Chain(&error), "could not renew the worker lease; trying again");
                     }
-                    pause = pauses.next();
+                    pause = backoff.next();
                 }
             }
         }
@@ -207,7 +207,7 @@ async fn release(shared: &Shared, holder: HolderId, window: &WorkerWindow) {
     }
 }
 
-impl Pauses {
+impl Backoff {
     fn next(&mut self) -> Duration {
         let pause = self.0;
         self.0 = (pause * 2).min(LONGEST_PAUSE);
@@ -227,15 +227,15 @@ impl Shared {
     /// The time window of the current lease.
     fn window(&self) -> Option<WorkerWindow> {
         match &*self.lease.lock() {
-            LeaseState::Held(maker) => Some(*maker.window()),
+            LeaseState::Held(leased) => Some(*leased.window()),
             LeaseState::Missing(_) => None,
         }
     }
 
     fn renew(&self, renewed: &WorkerLease, epoch: Epoch, sent_at: Duration) {
-        if let LeaseState::Held(maker) = &mut *self.lease.lock() {
-            maker.renew(renewed, sent_at);
-            maker.move_epoch(epoch);
+        if let LeaseState::Held(leased) = &mut *self.lease.lock() {
+            leased.renew(renewed, sent_at);
+            leased.move_epoch(epoch);
         }
         self.changes.send_replace(());
     }

@@ -334,7 +334,10 @@ async fn the_ids_of_one_draw_ascend_even_over_two_leases() {
         let holder = stint_idgen::allocator::HolderId(1);
         let (lease, stamped_at_ms) = (LeaseId(number), START_MS);
         let granted = WorkerLease { worker, lease, holder, stamped_at_ms, not_before_ms, lease_until_ms };
-        LeaseState::Held(Maker::new(WorkerWindow::new(&granted, Duration::ZERO), &*node.ids.shared.generators))
+        LeaseState::Held(LeasedGenerator::new(
+            WorkerWindow::new(&granted, Duration::ZERO),
+            &*node.ids.shared.generators,
+        ))
     };
     node.clock.stop_at(START_MS + 20_000);
     node.ids.shared.set_lease(new_lease(1));

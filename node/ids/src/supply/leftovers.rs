@@ -1,7 +1,7 @@
 //! Keeps the IDs that were taken from the pool for a request that needed more than were available. The next request
 //! gets them first.
 //!
-//! **Invariant: every ID below the first one kept here was issued**, if all IDs of the supply are drawn through
+//! **Invariant: every ID below the first one kept here was issued**, if all IDs of the buffer are drawn through
 //! [`Leftovers::take`] and its blocks ascend. So the kept IDs can be returned when the node stops.
 
 use std::collections::VecDeque;

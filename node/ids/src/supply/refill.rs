@@ -12,7 +12,7 @@ use stint_telemetry::episodes::milliseconds;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
+use super::{BlockSource, Ended, IdBuffer, NoBlock, TimelineWatch};
 
 /// How often the rate is measured and the gauges are set.
 const MEASURED_EVERY: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Refill {
-    supply: Arc<Supply>,
+    buffer: Arc<IdBuffer>,
     filler: Filler,
     /// Blocks that the pool no longer uses and that were not reported yet.
     done: Vec<BlockUse>,
@@ -44,7 +44,7 @@ pub(super) struct Refill {
 
 impl Refill {
     pub(super) fn new(
-        supply: Arc<Supply>,
+        buffer: Arc<IdBuffer>,
         filler: Filler,
         source: Box<dyn BlockSource>,
         timeline_watch: TimelineWatch,
@@ -52,7 +52,7 @@ impl Refill {
         stop: CancellationToken,
     ) -> Self {
         Self {
-            supply,
+            buffer,
             filler,
             done: Vec::new(),
             source,
@@ -67,64 +67,64 @@ impl Refill {
 
     /// Keeps the pool filled until the node stops.
     pub(super) async fn run(mut self) {
-        let supply = Arc::clone(&self.supply);
+        let buffer = Arc::clone(&self.buffer);
         // Whether the last request for a block was refused.
         let mut refused = false;
         let mut last_claimed = None;
         loop {
-            self.demand.observe(supply.pool.claimed(), self.clock.monotonic());
+            self.demand.observe(buffer.pool.claimed(), self.clock.monotonic());
             // Reset before the pool is checked: any request after this point, even during a refill, wakes this task
             // again.
-            let asked = supply.asked.swap(false, Ordering::AcqRel);
-            if self.wants_block() && supply.arrivals.borrow().ended.is_none() && (asked || !refused) {
+            let asked = buffer.asked.swap(false, Ordering::AcqRel);
+            if self.wants_block() && buffer.arrivals.borrow().ended.is_none() && (asked || !refused) {
                 let filled = self.fill(refused).await;
-                if matches!(supply.arrivals.borrow().ended, Some(Ended::Lost(_))) {
+                if matches!(buffer.arrivals.borrow().ended, Some(Ended::Lost(_))) {
                     break;
                 }
                 if !filled && !refused {
                     self.log_refusal();
                 }
                 if filled && std::mem::take(&mut self.is_refusal_logged) && !self.stop.is_cancelled() {
-                    tracing::info!(namespace = %supply.namespace, "the namespace has blocks of IDs again");
+                    tracing::info!(namespace = %buffer.namespace, "the namespace has blocks of IDs again");
                 }
                 refused = !filled;
                 self.done.extend(self.filler.take_finished());
-                self.source.report_uses(supply.leftovers.release(&mut self.done)).await;
+                self.source.report_uses(buffer.leftovers.release(&mut self.done)).await;
             }
-            measure(&supply, &mut self.demand, &*self.clock, refused);
-            if supply.arrivals.borrow().ended.as_ref().is_some_and(Ended::is_temporary) {
+            measure(&buffer, &mut self.demand, &*self.clock, refused);
+            if buffer.arrivals.borrow().ended.as_ref().is_some_and(Ended::is_temporary) {
                 tokio::select! {
                     () = self.stop.cancelled() => break,
-                    () = supply.reopened.notified() => {}
+                    () = buffer.reopened.notified() => {}
                     () = sleep(PAUSE_AFTER_REFUSAL) => {}
                 }
-                supply.arrivals.send_modify(|arrivals| arrivals.ended = None);
+                buffer.arrivals.send_modify(|arrivals| arrivals.ended = None);
                 // After a refusal, a block is requested only when a caller needs an ID, and not every second.
                 continue;
             }
             // A node can have thousands of tenants' namespaces, so idle ones skip the periodic check below. A request
             // for IDs still wakes this task when the next block is due.
-            let claimed = supply.pool.claimed();
-            let rests = last_claimed.replace(claimed) == Some(claimed) && supply.is_one_of_many;
+            let claimed = buffer.pool.claimed();
+            let rests = last_claimed.replace(claimed) == Some(claimed) && buffer.is_one_of_many;
             tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => self.discard(timeline),
                 () = self.stop.cancelled() => break,
-                () = supply.refill.notified() => {}
+                () = buffer.refill.notified() => {}
                 () = sleep(MEASURED_EVERY), if !rests => {}
             }
         }
-        supply.pool.close();
+        buffer.pool.close();
         self.done.extend(self.filler.take_finished());
         self.done.extend(self.filler.in_use());
-        self.source.report_uses(supply.leftovers.give_up(self.done)).await;
+        self.source.report_uses(buffer.leftovers.give_up(self.done)).await;
     }
 
     /// Whether to request the next block: when half of the current one is used, or when the reserved IDs last for less
     /// than half the configured time (`headroom`), as on a node that has just started.
     fn wants_block(&mut self) -> bool {
-        let (pool, now) = (&self.supply.pool, self.clock.monotonic());
-        let is_short = pool.has_room() && self.demand.headroom(pool.remaining()) < self.supply.options.headroom / 2;
+        let (pool, now) = (&self.buffer.pool, self.clock.monotonic());
+        let is_short = pool.has_room() && self.demand.headroom(pool.remaining()) < self.buffer.options.headroom / 2;
         self.short_since = is_short.then(|| self.short_since.unwrap_or(now));
         pool.wants_block() || self.short_since.is_some_and(|since| now.saturating_sub(since) >= SHORT_FOR)
     }
@@ -132,16 +132,16 @@ impl Refill {
     /// Gets one block. Repeats the request until it succeeds or is refused, or the node stops. Returns `false` if it
     /// was refused.
     async fn fill(&mut self, was_refused: bool) -> bool {
-        let supply = Arc::clone(&self.supply);
-        let options = &supply.options;
+        let buffer = Arc::clone(&self.buffer);
+        let options = &buffer.options;
         let started = self.clock.monotonic();
         let Some(max_advance) = self.stop.run_until_cancelled(self.source.max_advance()).await else { return true };
         let advance = self.demand.block_size(options.headroom, options.min_block, max_advance);
-        let wanted = advance.max(supply.waiting.lacking(|| supply.remaining())).min(options.max_block);
+        let wanted = advance.max(buffer.waiting.lacking(|| buffer.remaining())).min(options.max_block);
         let mut pause = FIRST_PAUSE;
         let mut is_failure_logged = false;
         while !self.stop.is_cancelled() {
-            measure(&supply, &mut self.demand, &*self.clock, was_refused || pause > FIRST_PAUSE);
+            measure(&buffer, &mut self.demand, &*self.clock, was_refused || pause > FIRST_PAUSE);
             let taken = tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => {
@@ -151,33 +151,33 @@ impl Refill {
                 }
                 taken = self.source.take(wanted) => taken,
                 // The metrics must stay up to date while the source doesn't answer.
-                never = keep_measuring(&supply, &mut self.demand, &*self.clock) => match never {},
+                never = keep_measuring(&buffer, &mut self.demand, &*self.clock) => match never {},
             };
-            supply.note_refusal(&taken);
-            if !matches!(taken, Err(NoBlock::Ended(_) | NoBlock::HeldBack(_))) {
-                supply.metrics.refills.note(&taken);
+            buffer.note_refusal(&taken);
+            if !matches!(taken, Err(NoBlock::Ended(_) | NoBlock::Throttled(_))) {
+                buffer.metrics.refills.note(&taken);
             }
             match taken {
                 Ok(block) => {
                     self.filler.install(block).expect("the pool has room, and the block is not larger than requested");
-                    supply.note_answer(self.source.is_last(block, wanted));
-                    supply.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
+                    buffer.note_answer(self.source.is_last(block, wanted));
+                    buffer.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
                     let elapsed = self.clock.monotonic().saturating_sub(started);
-                    supply.metrics.refill_duration.record(elapsed);
-                    log_grant(&supply, block.len(), elapsed, is_failure_logged);
+                    buffer.metrics.refill_duration.record(elapsed);
+                    log_grant(&buffer, block.len(), elapsed, is_failure_logged);
                     return true;
                 }
                 Err(NoBlock::Ended(ended)) => {
                     if !ended.is_temporary() {
                         self.log_end(&ended);
                     }
-                    supply.note_answer(true);
-                    supply.arrivals.send_modify(|arrivals| arrivals.ended = Some(ended));
+                    buffer.note_answer(true);
+                    buffer.arrivals.send_modify(|arrivals| arrivals.ended = Some(ended));
                     return false;
                 }
-                Err(NoBlock::HeldBack(wait)) => {
-                    supply.note_answer(false);
-                    supply.held_back.fetch_add(1, Ordering::Relaxed);
+                Err(NoBlock::Throttled(wait)) => {
+                    buffer.note_answer(false);
+                    buffer.throttled.fetch_add(1, Ordering::Relaxed);
                     // Retry before the waiting draws time out.
                     self.stop.run_until_cancelled(sleep(wait.min(options.patience / 4))).await;
                     continue;
@@ -196,16 +196,16 @@ impl Refill {
 
     /// Returns whether the line was written.
     fn log_failure(&self, error: &NoBlock) -> bool {
-        let namespace = &self.supply.namespace;
-        self.supply.metrics.refill_lines.failed.log(self.clock.monotonic(), |skipped| {
+        let namespace = &self.buffer.namespace;
+        self.buffer.metrics.refill_lines.failed.log(self.clock.monotonic(), |skipped| {
             tracing::warn!(%namespace, error = %Chain(error), skipped, "could not get a block of IDs; trying again");
         })
     }
 
     fn log_refusal(&mut self) {
-        self.is_refusal_logged = self.supply.metrics.refill_lines.refused.log(self.clock.monotonic(), |skipped| {
+        self.is_refusal_logged = self.buffer.metrics.refill_lines.refused.log(self.clock.monotonic(), |skipped| {
             tracing::warn!(
-                namespace = %self.supply.namespace,
+                namespace = %self.buffer.namespace,
                 skipped,
                 "no block of IDs: the namespace is exhausted or paused, or its quota is reached"
             );
@@ -213,17 +213,17 @@ impl Refill {
     }
 
     fn log_end(&self, ended: &Ended) {
-        self.supply.metrics.refill_lines.ended.log(self.clock.monotonic(), |skipped| {
-            tracing::error!(namespace = %self.supply.namespace, ?ended, skipped, "this node gets no more IDs");
+        self.buffer.metrics.refill_lines.ended.log(self.clock.monotonic(), |skipped| {
+            tracing::error!(namespace = %self.buffer.namespace, ?ended, skipped, "this node gets no more IDs");
         });
     }
 
     /// Discards all reserved IDs, because after a database failover, other nodes may get the same ones.
     fn discard(&mut self, timeline: u32) {
-        let dropped = self.supply.pool.remaining();
+        let dropped = self.buffer.pool.remaining();
         self.filler.discard();
         tracing::warn!(
-            namespace = %self.supply.namespace,
+            namespace = %self.buffer.namespace,
             timeline,
             dropped,
             "the database has a new timeline: discarded the reserved IDs"
@@ -231,8 +231,8 @@ impl Refill {
     }
 }
 
-fn log_grant(supply: &Supply, size: u64, elapsed: Duration, is_failure_logged: bool) {
-    let (namespace, elapsed_ms) = (&supply.namespace, milliseconds(elapsed));
+fn log_grant(buffer: &IdBuffer, size: u64, elapsed: Duration, is_failure_logged: bool) {
+    let (namespace, elapsed_ms) = (&buffer.namespace, milliseconds(elapsed));
     if is_failure_logged {
         tracing::info!(%namespace, size, elapsed_ms, "got a block of IDs again");
     } else {
@@ -241,16 +241,16 @@ fn log_grant(supply: &Supply, size: u64, elapsed: Duration, is_failure_logged: b
 }
 
 /// Measures how fast IDs are used, and how long the remaining ones last.
-fn measure(supply: &Supply, demand: &mut Demand, clock: &dyn Clock, is_starved: bool) {
-    demand.observe(supply.pool.claimed(), clock.monotonic());
-    if !supply.is_one_of_many {
-        supply.metrics.set_headroom(&supply.namespace, demand.headroom(supply.remaining()), is_starved);
+fn measure(buffer: &IdBuffer, demand: &mut Demand, clock: &dyn Clock, is_starved: bool) {
+    demand.observe(buffer.pool.claimed(), clock.monotonic());
+    if !buffer.is_one_of_many {
+        buffer.metrics.set_headroom(&buffer.namespace, demand.headroom(buffer.remaining()), is_starved);
     }
 }
 
-async fn keep_measuring(supply: &Supply, demand: &mut Demand, clock: &dyn Clock) -> Infallible {
+async fn keep_measuring(buffer: &IdBuffer, demand: &mut Demand, clock: &dyn Clock) -> Infallible {
     loop {
         sleep(MEASURED_EVERY).await;
-        measure(supply, demand, clock, true);
+        measure(buffer, demand, clock, true);
     }
 }

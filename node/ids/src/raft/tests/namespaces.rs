@@ -147,11 +147,11 @@ async fn a_draw_waits_as_long_as_its_block_is_held_back_but_not_for_allocators_t
     let node = rig.node();
     node.draw().await.unwrap();
     let began = tokio::time::Instant::now();
-    rig.allocator.fail_next(vec![Trouble::HeldBack; 20]);
+    rig.allocator.fail_next(vec![Trouble::Throttled; 20]);
     assert_eq!(issue(&node, 500).await.unwrap(), [(0, 500)]);
     assert_eq!(began.elapsed(), 5 * PATIENCE);
 
-    rig.allocator.fail_next([vec![Trouble::HeldBack; 20], vec![Trouble::Unavailable; 100]].concat());
+    rig.allocator.fail_next([vec![Trouble::Throttled; 20], vec![Trouble::Unavailable; 100]].concat());
     let answer = issue(&node, 50_000).await;
     assert!(matches!(answer, Err(IdError::Stalled { .. })), "{answer:?}");
 }

@@ -33,7 +33,7 @@ async fn a_namespace_that_must_wait_delays_no_other() {
     let rig = rig();
     let node = rig.node();
     node.draw().await.unwrap();
-    rig.allocator.fail_next([Trouble::HeldBack]);
+    rig.allocator.fail_next([Trouble::Throttled]);
     let began = Instant::now();
     let others = async { (next(&node, "b").await, next(&node, "b").await, began.elapsed().as_secs()) };
     assert_eq!(futures_util::future::join(next(&node, "a"), others).await, (Some(1), (Some(1), Some(2), 0)));

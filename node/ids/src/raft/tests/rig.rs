@@ -41,7 +41,7 @@ pub(crate) enum Trouble {
     LostRequest,
     Refused(Refusal),
     /// The leader throttles the request: it asks for a retry in a minute.
-    HeldBack,
+    Throttled,
 }
 
 /// The real state machine, without replication.
@@ -127,7 +127,7 @@ impl Allocator for TestAllocator {
                 self.apply(command);
                 Err(CoordinationError::OutcomeUnknown { source: "lost".into() })
             }
-            Some(Trouble::HeldBack) => Ok(Reply::Wait { ms: 60_000 }),
+            Some(Trouble::Throttled) => Ok(Reply::Wait { ms: 60_000 }),
             Some(Trouble::Refused(refusal)) => Ok(Reply::Refused(refusal)),
         }
     }

@@ -60,7 +60,7 @@ struct Holder {
     clock: Arc<HolderClock>,
     generators: HolderGenerators,
     request: u64,
-    maker: Option<Maker>,
+    leased: Option<LeasedGenerator>,
 }
 
 struct World {
@@ -114,7 +114,7 @@ impl World {
     fn new(state: State) -> Self {
         let holder = |_| {
             let clock = Arc::new(HolderClock(Mutex::new(Times { now_ms: START_MS, ..Times::default() })));
-            Holder { generators: HolderGenerators(Arc::clone(&clock)), clock, request: 0, maker: None }
+            Holder { generators: HolderGenerators(Arc::clone(&clock)), clock, request: 0, leased: None }
         };
         Self { state, now_ms: START_MS, holders: [0, 1].map(holder), given: Vec::new() }
     }
@@ -159,7 +159,7 @@ impl World {
     }
 
     fn window(&self, holder: usize) -> Option<WorkerWindow> {
-        self.holders[holder].maker.as_ref().map(|maker| *maker.window())
+        self.holders[holder].leased.as_ref().map(|leased| *leased.window())
     }
 
     fn ask(&mut self, at: usize, takes_ms: u64) {
@@ -169,7 +169,7 @@ impl World {
         self.pass(takes_ms);
         let holder = &mut self.holders[at];
         if let Some(granted) = granted {
-            holder.maker = Some(Maker::new(WorkerWindow::new(&granted, sent_at), &holder.generators));
+            holder.leased = Some(LeasedGenerator::new(WorkerWindow::new(&granted, sent_at), &holder.generators));
         }
     }
 
@@ -179,16 +179,16 @@ impl World {
         let (worker, lease) = (window.worker(), window.lease());
         let reply = self.apply(Command::RenewWorker { holder, worker, lease, duration_ms: 10_000 });
         self.pass(takes_ms);
-        if let (Reply::WorkerRenewed(renewed), Some(maker), false) = (reply, &mut self.holders[at].maker, lost) {
-            maker.renew(&renewed, sent_at);
+        if let (Reply::WorkerRenewed(renewed), Some(leased), false) = (reply, &mut self.holders[at].leased, lost) {
+            leased.renew(&renewed, sent_at);
         }
     }
 
     fn draw(&mut self, at: usize, count: usize) {
-        let Holder { clock, generators, maker: Some(maker), .. } = &mut self.holders[at] else { return };
+        let Holder { clock, generators, leased: Some(leased), .. } = &mut self.holders[at] else { return };
         for _ in 0..count {
-            if let Ok(id) = maker.make(&**clock, generators) {
-                self.given.push((maker.window().lease(), id));
+            if let Ok(id) = leased.make(&**clock, generators) {
+                self.given.push((leased.window().lease(), id));
             }
         }
     }

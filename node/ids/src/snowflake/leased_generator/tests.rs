@@ -9,12 +9,12 @@ use stint_idgen::snowflake::WorkerId;
 use super::*;
 use crate::snowflake::tests::rig::{Faults, START_MS, TestClock, TestGenerators};
 
-/// A maker for worker 7. Its lease is the minute that begins with the test, and its clock stands at the beginning.
+/// A generator for worker 7. Its lease is the minute that begins with the test, and its clock stands at the beginning.
 struct Rig {
     clock: Arc<TestClock>,
     generators: TestGenerators,
     faults: Arc<Faults>,
-    maker: Maker,
+    leased: LeasedGenerator,
 }
 
 const UNTIL_MS: u64 = START_MS + 60_000;
@@ -33,13 +33,13 @@ impl Rig {
             not_before_ms: START_MS,
             lease_until_ms: UNTIL_MS,
         };
-        let maker = Maker::new(WorkerWindow::new(&granted, Duration::ZERO), &generators);
+        let leased = LeasedGenerator::new(WorkerWindow::new(&granted, Duration::ZERO), &generators);
         let faults = generators.faults();
-        Self { clock, generators, faults, maker }
+        Self { clock, generators, faults, leased }
     }
 
     fn make(&mut self) -> Result<u64, NotMade> {
-        self.maker.make(&*self.clock, &self.generators)
+        self.leased.make(&*self.clock, &self.generators)
     }
 
     fn make_at(&mut self, unix_ms: u64) -> Result<u64, NotMade> {
@@ -195,14 +195,14 @@ async fn a_rollback_that_only_the_generator_notices_is_an_error() {
 async fn no_id_is_made_before_the_epoch_even_if_the_lease_allows_it() {
     let mut rig = Rig::new();
     let granted = WorkerLease {
-        worker: rig.maker.window().worker(),
+        worker: rig.leased.window().worker(),
         lease: LeaseId(4),
         holder: HolderId(1),
         stamped_at_ms: 1,
         not_before_ms: 1,
         lease_until_ms: 60_001,
     };
-    rig.maker = Maker::new(WorkerWindow::new(&granted, Duration::ZERO), &rig.generators);
+    rig.leased = LeasedGenerator::new(WorkerWindow::new(&granted, Duration::ZERO), &rig.generators);
     assert_eq!(rig.make_at(1), unavailable(SnowflakeError::TooEarly { wait: ms(EPOCH_MS - 1) }));
 }
 

@@ -17,9 +17,9 @@ const MAX_BLOCKS_PER_DRAW: u64 = 16;
 
 /// The cached status of a namespace, which tells how many IDs the allocators have left.
 #[derive(Debug)]
-pub(super) struct Stock(watch::Sender<NamespaceStatus>);
+pub(super) struct CachedStatus(watch::Sender<NamespaceStatus>);
 
-impl Stock {
+impl CachedStatus {
     pub(super) fn new(known: NamespaceStatus) -> Self {
         Self(watch::Sender::new(known))
     }

@@ -5,7 +5,7 @@
 //! busy-wait if it were asked for more numbers than a millisecond has.
 //!
 //! The generator counts from 0 in each millisecond, so at a low rate all IDs would end with the same bits, and land in
-//! one shard. The maker adds [`first_sequence`] to each number.
+//! one shard. This module adds [`first_sequence`] to each number.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const LAST_SEQUENCE: u16 = (1 << SEQUENCE_BITS) - 1;
 
 /// Generates the IDs of one lease.
 #[derive(Debug)]
-pub(super) struct Maker {
+pub(super) struct LeasedGenerator {
     window: WorkerWindow,
     /// The epoch of the IDs that clients request. The generator and link keys always have the default one.
     epoch: Epoch,
@@ -65,7 +65,7 @@ impl From<NotMade> for SnowflakeError {
     }
 }
 
-impl Maker {
+impl LeasedGenerator {
     pub(super) fn new(window: WorkerWindow, generators: &dyn GeneratorFactory) -> Self {
         Self { window, epoch: Epoch::default(), generator: generators.make(window.worker()), last: None }
     }
