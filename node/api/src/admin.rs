@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use stint_service::cluster::{InspectCluster, Overview, Works};
+use stint_service::cluster::{FeatureStatus, InspectCluster, Overview};
 use stint_service::health::{Check, Condition, Health};
 use stint_tasks::lifecycle::Readiness;
 use stint_telemetry::log::LogLevel;
@@ -72,13 +72,13 @@ fn render(admin: &Admin) -> String {
 }
 
 fn measure(metrics: &AdminMetrics, overview: &Overview) {
-    for (usage, works) in overview.uses() {
+    for (feature, works) in overview.features() {
         let share = match works {
-            Works::Yes => 1.0,
-            Works::Partly(_) => 0.5,
-            Works::No => 0.0,
+            FeatureStatus::Up => 1.0,
+            FeatureStatus::Degraded(_) => 0.5,
+            FeatureStatus::Down => 0.0,
         };
-        metrics.set_works(usage.name(), share);
+        metrics.set_works(feature.name(), share);
     }
     if let Some(database) = &overview.database {
         metrics.set_write_blocker(database.write_blocker.as_ref().map(|write_blocker| write_blocker.cause));

@@ -6,7 +6,7 @@ mod certificates;
 mod losses;
 
 use serde::Serialize;
-use stint_service::cluster::{Finding, Overview, Use, Works};
+use stint_service::cluster::{Feature, FeatureStatus, Finding, Overview};
 use utoipa::ToSchema;
 
 pub use self::advice::{Advice, headroom, short_name};
@@ -60,40 +60,44 @@ impl From<&Overview> for Diagnosis {
             _ => Verdict::Warn,
         };
         let findings: Vec<_> = findings.iter().map(Advice::about).collect();
-        let uses = overview.uses();
+        let features = overview.features();
         Self {
             status,
-            summary: findings.first().map_or_else(|| "All is well.".to_owned(), |worst| summary(status, &uses, worst)),
+            summary: findings
+                .first()
+                .map_or_else(|| "All is well.".to_owned(), |worst| summary(status, &features, worst)),
             spare: findings.is_empty().then(|| spare(overview)),
             node: overview.node.clone(),
-            uses: uses.into_iter().map(Usage::from).collect(),
+            uses: features.into_iter().map(Usage::from).collect(),
             findings,
         }
     }
 }
 
-impl From<(Use, Works)> for Usage {
-    fn from((usage, works): (Use, Works)) -> Self {
-        let title = match usage {
-            Use::Redirects => "Redirects",
-            Use::NewLinks => "New links",
-            Use::Ids => "IDs",
+impl From<(Feature, FeatureStatus)> for Usage {
+    fn from((feature, works): (Feature, FeatureStatus)) -> Self {
+        let title = match feature {
+            Feature::Redirects => "Redirects",
+            Feature::NewLinks => "New links",
+            Feature::Ids => "IDs",
         };
         let (status, text) = match works {
-            Works::Yes => (Verdict::Pass, "Works".to_owned()),
-            Works::Partly(how) => (Verdict::Warn, format!("Partly: {how}")),
-            Works::No if usage == Use::Redirects => (Verdict::Fail, "Doesn’t work, except from a cache".to_owned()),
-            Works::No => (Verdict::Fail, "Doesn’t work".to_owned()),
+            FeatureStatus::Up => (Verdict::Pass, "Works".to_owned()),
+            FeatureStatus::Degraded(how) => (Verdict::Warn, format!("Partly: {how}")),
+            FeatureStatus::Down if feature == Feature::Redirects => {
+                (Verdict::Fail, "Doesn’t work, except from a cache".to_owned())
+            }
+            FeatureStatus::Down => (Verdict::Fail, "Doesn’t work".to_owned()),
         };
-        Self { name: usage.name(), title, status, text }
+        Self { name: feature.name(), title, status, text }
     }
 }
 
-fn summary(status: Verdict, uses: &[(Use, Works)], worst: &Advice) -> String {
-    let effect = match uses.iter().find(|(_, works)| *works == Works::No) {
-        Some((Use::Redirects, _)) => "Links can’t be followed:",
-        Some((Use::NewLinks, _)) => "Links can’t be made:",
-        Some((Use::Ids, _)) => "IDs can’t be issued:",
+fn summary(status: Verdict, features: &[(Feature, FeatureStatus)], worst: &Advice) -> String {
+    let effect = match features.iter().find(|(_, works)| *works == FeatureStatus::Down) {
+        Some((Feature::Redirects, _)) => "Links can’t be followed:",
+        Some((Feature::NewLinks, _)) => "Links can’t be made:",
+        Some((Feature::Ids, _)) => "IDs can’t be issued:",
         None if status == Verdict::Fail => "Act now:",
         None if matches!(worst.kind, "task-fails" | "statistics-late") => "Requests work, but",
         None if worst.kind == losses::KIND || worst.fact.contains("will fail") => "Act soon:",

@@ -31,7 +31,7 @@ use stint_idgen::allocator::Shape;
 use stint_model::domain::permit::{Administer, UseIds};
 use stint_model::ports::id_source::SNOWFLAKE;
 use stint_service::cluster::Contact;
-use stint_service::namespaces::Supply;
+use stint_service::namespaces::RemainingIds;
 
 use self::create::{CreateForm, NewNamespace};
 use self::kinds::PatternRow;
@@ -143,7 +143,7 @@ fn go(api: &IdApi, path: &str) -> Response {
 impl ListForms {
     async fn show(mut self, api: &IdApi, session: &Session, visit: &Visit) -> Result<Response, Problem> {
         let layout = Layout::new(api, Some(session), Section::Ids);
-        let supplies = unless_silent(api.namespaces.supplies(&session.identity, api.clock.unix_ms()).await)?;
+        let supplies = unless_silent(api.namespaces.remaining_ids(&session.identity, api.clock.unix_ms()).await)?;
         let (is_silent, supplies) = (supplies.is_none(), supplies.unwrap_or_default());
         let patterns = match session.permit::<Administer>() {
             Ok(admin) if !is_silent => unless_silent(api.patterns.list(&admin).await)?.unwrap_or_default(),
@@ -159,7 +159,7 @@ impl ListForms {
         let shown = kinds::thin_out(&supplies);
         let has_patterns = !patterns.is_empty() || shown.iter().any(|it| it.pattern.is_some());
         let picker = |id, has_snowflakes: bool, has_links: bool, has_scrambled: bool| {
-            let is_offered = |it: &Supply| {
+            let is_offered = |it: &RemainingIds| {
                 (has_links || !it.name.is_links())
                     && (has_scrambled || !matches!(it.shape, Some(Shape::Scrambled { .. })))
             };

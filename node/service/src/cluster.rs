@@ -3,16 +3,17 @@
 //! **Invariant: `stint doctor`, the page "Cluster", `/health` and the metric `stint_works` draw their conclusions from an
 //! [`Overview`], by the same rules.** `node/tests/interop/outages.rs` compares them with what really happens.
 
+mod features;
 mod findings;
 #[cfg(test)]
 mod tests;
-mod uses;
 mod watching;
 
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use features::{Feature, FeatureStatus};
 pub use findings::{Bound, Finding};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
@@ -25,7 +26,6 @@ use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, List
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::failing::Failing;
 use stint_telemetry::losses::Loss;
-pub use uses::{Use, Works};
 
 use self::watching::Memory;
 use super::health::{self, Check, Health};

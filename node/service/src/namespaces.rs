@@ -1,14 +1,15 @@
 //! Creates, changes and shows namespaces of IDs.
 
 mod kinds;
+mod remaining_ids;
 mod settings;
-mod supply;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 pub use kinds::{Kind, Rest};
+pub use remaining_ids::{Order, RemainingIds};
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
 use stint_idgen::allocator::{
     Command, Creation, NamespaceName, NamespaceSpec, PatternStatus, Refusal, Reply, Setting, Shape,
@@ -18,7 +19,6 @@ use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, CoordinationError, Listed, NamespaceReport, NamespaceStatus};
 use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
-pub use supply::{Order, Supply};
 
 use super::audit::AuditLog;
 use super::settings::SettingWriter;
@@ -273,19 +273,19 @@ impl ManageNamespaces {
 
     /// What is left at `now_ms` (Unix milliseconds) of each namespace that `sender` may use. Paused and nearly used-up
     /// namespaces come first, and the rest are sorted by how soon they run out.
-    pub async fn supplies(&self, sender: &Identity, now_ms: u64) -> Result<Vec<Supply>, NamespaceError> {
+    pub async fn remaining_ids(&self, sender: &Identity, now_ms: u64) -> Result<Vec<RemainingIds>, NamespaceError> {
         let (status, condition) = self.allocator.status_and_condition().await?;
         let is_current = status.is_from_leader();
-        let supply = |namespace: NamespaceStatus| {
+        let remaining_of = |namespace: NamespaceStatus| {
             let recent = status.activity.granted.get(&namespace.name).copied();
-            let supply = Supply::new(condition.report(namespace), recent, now_ms);
-            if is_current { supply } else { Supply { bound: None, ..supply } }
+            let remaining = RemainingIds::new(condition.report(namespace), recent, now_ms);
+            if is_current { remaining } else { RemainingIds { bound: None, ..remaining } }
         };
-        let mut supplies: Vec<_> =
-            status.namespaces.into_iter().filter(|it| sender.may_use(it.name.as_str())).map(supply).collect();
+        let mut namespaces: Vec<_> =
+            status.namespaces.into_iter().filter(|it| sender.may_use(it.name.as_str())).map(remaining_of).collect();
         // The sort is stable, so ties stay sorted by name.
-        supplies.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
-        Ok(supplies)
+        namespaces.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
+        Ok(namespaces)
     }
 }
 

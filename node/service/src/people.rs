@@ -65,7 +65,7 @@ pub struct ManagePeople {
 
 /// What a provider of single sign-on says about somebody.
 #[derive(Clone, Debug)]
-pub struct Vouched {
+pub struct SsoIdentity {
     /// The provider.
     pub issuer: String,
     /// The person's ID at the provider. It never changes, and is never reused.

@@ -18,7 +18,7 @@ use stint_model::ports::identity_provider::{Attempt, IdentityProvider, ProviderE
 use stint_tasks::shares::{Busy, Party, Shares, Sizes};
 use subtle::ConstantTimeEq;
 
-use super::people::{ManagePeople, PeopleError, SignedIn, Vouched};
+use super::people::{ManagePeople, PeopleError, SignedIn, SsoIdentity};
 
 /// How many sign-ins can wait for the provider at once, and how many of them from one address.
 const SHARE_SIZES: Sizes = Sizes { total: 8, owner: 2, strangers: 8, stranger: 2 };
@@ -171,7 +171,7 @@ impl SingleSignOn {
         };
         let (issuer, subject) = (claims.issuer.clone(), claims.subject.clone());
         let (address, name) = (claims.account().to_owned(), claims.name());
-        match people.admit(Vouched { issuer, subject, address, name, roles, is_operator }).await {
+        match people.admit(SsoIdentity { issuer, subject, address, name, roles, is_operator }).await {
             Err(PeopleError::Removed) => {
                 let listed_as = people.erased_name(&claims.issuer, &claims.subject).await?;
                 Ok(Err(Refusal::Removed { account: claims.account().to_owned(), listed_as }))

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use stint_api::http::html::format::{number, rounded};
 use stint_idgen::allocator::{PatternStatus, PeriodUnit, Periodic, Shape};
-use stint_service::namespaces::{Order, Supply};
+use stint_service::namespaces::{Order, RemainingIds};
 
 /// How many of the namespaces that match one pattern, such as `tickets.*`, the page lists.
 const PER_PATTERN: usize = 10;
@@ -34,7 +34,7 @@ impl PatternRow {
 
 /// Keeps only the first few namespaces that match each pattern, such as `tickets.*`, so that they don't push all other
 /// namespaces off the page.
-pub(super) fn thin_out(supplies: &[Supply]) -> Vec<&Supply> {
+pub(super) fn thin_out(supplies: &[RemainingIds]) -> Vec<&RemainingIds> {
     let (mut seen, mut kept) = (HashMap::<&str, usize>::new(), Vec::new());
     for supply in supplies {
         if let Some(prefix) = &supply.pattern {

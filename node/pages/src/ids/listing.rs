@@ -1,7 +1,7 @@
 //! Chooses the namespaces in the table: an overview, or one page of a search by name.
 
 use serde::Deserialize;
-use stint_service::namespaces::Supply;
+use stint_service::namespaces::RemainingIds;
 
 const PAGE_SIZE: usize = 100;
 
@@ -20,7 +20,11 @@ impl Search {
     }
 
     /// The namespaces to show, and how many more there are. Without a search, they are those of `overview`.
-    pub(super) fn page<'a>(&self, supplies: &'a [Supply], overview: &[&'a Supply]) -> (Vec<&'a Supply>, usize) {
+    pub(super) fn page<'a>(
+        &self,
+        supplies: &'a [RemainingIds],
+        overview: &[&'a RemainingIds],
+    ) -> (Vec<&'a RemainingIds>, usize) {
         let (total, mut listed) = if self.find.is_some() {
             let part = self.text().trim_matches('*').to_lowercase().replace(':', ".");
             let matches = |name: &str| name.contains(&part) && name > self.after.as_str();

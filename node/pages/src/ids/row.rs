@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stint_api::http::html::format::{rounded, span};
 use stint_idgen::allocator::Shape;
-use stint_service::namespaces::Supply;
+use stint_service::namespaces::RemainingIds;
 
 use super::kinds;
 
@@ -36,7 +36,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    pub(super) fn new(supply: &Supply) -> Self {
+    pub(super) fn new(supply: &RemainingIds) -> Self {
         let restart = supply.shape.as_ref().filter(|_| supply.is_period_full).and_then(kinds::restart);
         let lasts = match supply.lasts {
             _ if supply.bound.is_none() => "–".to_owned(),
@@ -89,8 +89,8 @@ mod tests {
 
     use super::*;
 
-    fn supply() -> Supply {
-        Supply {
+    fn supply() -> RemainingIds {
+        RemainingIds {
             is_paused: false,
             shape: None,
             order: Order::None,
@@ -112,35 +112,36 @@ mod tests {
         let row = Row::new(&supply());
         assert_eq!((&*row.left, row.quota.as_deref(), row.used), ("61,240", Some("1 million"), 93.0));
         assert_eq!((&*row.lasts, row.rate.as_deref(), row.ends_soon), ("28 hours", Some("2,150 an hour"), true));
-        let empty = Row::new(&Supply { left: 0, lasts: Some(Duration::ZERO), ..supply() });
+        let empty = Row::new(&RemainingIds { left: 0, lasts: Some(Duration::ZERO), ..supply() });
         assert_eq!((&*empty.lasts, empty.ends_soon), ("Used up", true));
     }
 
     #[test]
     fn the_position_is_shown_if_the_ids_do_not_count_from_1() {
         assert_eq!((&*Row::new(&supply()).granted, Row::new(&supply()).below), ("938,760", None));
-        let unknown = Row::new(&Supply { bound: None, ..supply() });
+        let unknown = Row::new(&RemainingIds { bound: None, ..supply() });
         assert_eq!([unknown.granted, unknown.left, unknown.lasts], ["at least 938,760", "Unknown", "–"]);
-        let later = Supply { bound: Some(5_938_760), ..supply() };
+        let later = RemainingIds { bound: Some(5_938_760), ..supply() };
         assert_eq!(Row::new(&later).below.as_deref(), Some("5,938,760"));
-        assert_eq!(Row::new(&Supply { shape: Some(Shape::Scrambled { digits: 8 }), ..later }).below, None);
+        assert_eq!(Row::new(&RemainingIds { shape: Some(Shape::Scrambled { digits: 8 }), ..later }).below, None);
     }
 
     #[test]
     fn a_full_day_starts_again_unless_the_quota_is_reached() {
         let shape = Some(Shape::Periodic(Periodic { unit: PeriodUnit::Day, time_zone: "UTC".to_owned(), digits: 4 }));
-        let empty = Supply { shape, left: 0, lasts: Some(Duration::ZERO), ..supply() };
+        let empty = RemainingIds { shape, left: 0, lasts: Some(Duration::ZERO), ..supply() };
         assert_eq!(Row::new(&empty).lasts, "Used up");
-        let full = Row::new(&Supply { is_period_full: true, ..empty });
+        let full = Row::new(&RemainingIds { is_period_full: true, ..empty });
         assert_eq!((&*full.lasts, full.restart), ("Full", Some("starts again tomorrow")));
     }
 
     #[test]
     fn without_a_limit_there_is_plenty() {
         let left = (1 << 63) - 1;
-        let row = Row::new(&Supply { quota: None, left, lasts: Some(Duration::MAX), per_day: Some(5), ..supply() });
+        let row =
+            Row::new(&RemainingIds { quota: None, left, lasts: Some(Duration::MAX), per_day: Some(5), ..supply() });
         assert_eq!((&*row.left, &*row.lasts, row.rate.as_deref()), ("Plenty", "Centuries", Some("5 a day")));
-        let unused = Row::new(&Supply { quota: None, left, lasts: None, per_day: None, ..supply() });
+        let unused = Row::new(&RemainingIds { quota: None, left, lasts: None, per_day: None, ..supply() });
         assert_eq!((&*unused.lasts, unused.rate, unused.ends_soon), ("–", None, false));
     }
 }

@@ -82,7 +82,10 @@ fn healthy() -> Overview {
 fn a_healthy_cluster_has_no_findings() {
     let overview = healthy();
     assert!(overview.findings().is_empty(), "{overview:?}");
-    assert_eq!(overview.uses(), [Use::Redirects, Use::NewLinks, Use::Ids].map(|usage| (usage, Works::Yes)));
+    assert_eq!(
+        overview.features(),
+        [Feature::Redirects, Feature::NewLinks, Feature::Ids].map(|feature| (feature, FeatureStatus::Up))
+    );
     assert_eq!((overview.spare_allocators(), overview.spare_replicas()), (1, 1));
     let states: Vec<_> = overview.members().into_iter().map(|member| member.state).collect();
     assert_eq!(states, [MemberState::Leads, MemberState::Follows { behind: 0 }, MemberState::Follows { behind: 0 }]);
@@ -217,7 +220,10 @@ fn a_pattern_that_is_paused_or_full_is_found_unless_it_is_closed() {
     overview.condition.patterns[0].paused = true;
     assert_eq!(overview.findings(), [Finding::PatternPaused { prefix: prefix.clone(), compact: false }]);
     assert!(overview.findings()[0].is_urgent());
-    assert_eq!(overview.uses()[2], (Use::Ids, Works::Partly("new namespaces of paused patterns fail")));
+    assert_eq!(
+        overview.features()[2],
+        (Feature::Ids, FeatureStatus::Degraded("new namespaces of paused patterns fail"))
+    );
 
     overview.condition.patterns[0].paused = false;
     overview.condition.patterns[0].namespaces = 2;
@@ -226,7 +232,7 @@ fn a_pattern_that_is_paused_or_full_is_found_unless_it_is_closed() {
     overview.condition.patterns[0].paused = true;
     overview.condition.patterns[0].max_namespaces = 0;
     assert!(overview.findings().is_empty(), "{overview:?}");
-    assert_eq!(overview.uses()[2], (Use::Ids, Works::Yes));
+    assert_eq!(overview.features()[2], (Feature::Ids, FeatureStatus::Up));
 }
 
 /// The findings on 2 January 1970, with a namespace `orders` that has granted 9 IDs.

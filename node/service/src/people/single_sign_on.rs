@@ -13,7 +13,7 @@ use stint_model::domain::person::{Person, Role, Team};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::NewPerson;
 
-use super::{ManagePeople, PeopleError, SignedIn, Vouched};
+use super::{ManagePeople, PeopleError, SignedIn, SsoIdentity};
 
 /// How long a session lasts. Groups are read only at sign-in, so a change at the provider can take this long to apply.
 const LIFETIME: Duration = Duration::from_hours(12);
@@ -23,8 +23,8 @@ impl ManagePeople {
     ///
     /// # Errors
     /// [`PeopleError::Removed`], [`PeopleError::NoRole`], [`PeopleError::Address`] or [`PeopleError::Store`].
-    pub async fn admit(&self, vouched: Vouched) -> Result<SignedIn, PeopleError> {
-        let Vouched { issuer, subject, address, name, roles, is_operator } = vouched;
+    pub async fn admit(&self, identity: SsoIdentity) -> Result<SignedIn, PeopleError> {
+        let SsoIdentity { issuer, subject, address, name, roles, is_operator } = identity;
         let new = NewPerson { address: &address.parse()?, name: &name, stamp: self.new_stamp() };
         let id = self.store.put_vouched(new, &issuer, &subject).await?.ok_or(PeopleError::Removed)?;
         let before = self.store.find_person(id).await?.ok_or(PeopleError::NoRole)?;

@@ -27,8 +27,8 @@ fn admin_key() -> Credential {
     Credential::key(ApiKeyHash::of("admin"))
 }
 
-fn vouched(subject: &str, roles: &[(&str, Role)]) -> Vouched {
-    Vouched {
+fn vouched(subject: &str, roles: &[(&str, Role)]) -> SsoIdentity {
+    SsoIdentity {
         issuer: "https://id.example.com".to_owned(),
         subject: subject.to_owned(),
         address: "Editor@example.com".to_owned(),
@@ -94,7 +94,7 @@ impl Site {
 async fn each_sign_in_replaces_the_roles_also_in_earlier_sessions() {
     let site = Site::new().await;
     let roles = [("shop", Role::Viewer), ("shop", Role::Editor), ("anonymous", Role::Editor)];
-    let signed_in = site.people.admit(Vouched { is_operator: true, ..vouched("1", &roles) }).await.unwrap();
+    let signed_in = site.people.admit(SsoIdentity { is_operator: true, ..vouched("1", &roles) }).await.unwrap();
     assert_eq!(signed_in.lifetime, Duration::from_hours(12));
     let first = signed_in.credential;
     assert!(site.identity(&first).await.unwrap().is_operator());
@@ -116,7 +116,7 @@ async fn the_same_address_never_links_two_people() {
     let first = site.admit("1", &[("admin", Role::Viewer)]).await;
     let with_password = site.people.accept(STRANGER, None, &site.invite().await, "Other", PASSWORD).await.unwrap();
     let other_issuer =
-        Vouched { issuer: "https://other.example.com".to_owned(), ..vouched("1", &[("b", Role::Viewer)]) };
+        SsoIdentity { issuer: "https://other.example.com".to_owned(), ..vouched("1", &[("b", Role::Viewer)]) };
     let others =
         [site.people.admit(other_issuer).await.unwrap().credential, site.admit("2", &[("c", Role::Viewer)]).await];
     let viewer = site.identity(&first).await.unwrap();
@@ -151,7 +151,7 @@ async fn a_removal_outlasts_sign_ins_until_somebody_lets_the_person_back_in() {
     let operator = site.manager(&admin_key().in_team(team_admin.team())).await;
     site.remove(&operator, id, Removal::Everywhere).await;
     assert_eq!(site.identity(&session).await, None);
-    let promoted = Vouched { is_operator: true, ..vouched("1", &roles) };
+    let promoted = SsoIdentity { is_operator: true, ..vouched("1", &roles) };
     assert!(matches!(site.people.admit(promoted).await, Err(PeopleError::Removed)));
     assert!(matches!(site.people.let_back_in(&team_admin, id).await, Err(PeopleError::NoPerson)));
     site.people.let_back_in(&operator, id).await.unwrap();

@@ -9,22 +9,22 @@ use super::{Contact, Overview, ReservedIds};
 
 /// Something that people do with Stint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Use {
+pub enum Feature {
     Redirects,
     NewLinks,
     Ids,
 }
 
-/// Whether a feature ([`Use`]) is available.
+/// Whether a [`Feature`] is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Works {
-    Yes,
+pub enum FeatureStatus {
+    Up,
     /// The text says which requests fail.
-    Partly(&'static str),
-    No,
+    Degraded(&'static str),
+    Down,
 }
 
-impl Use {
+impl Feature {
     /// The name in metrics and responses.
     pub const fn name(self) -> &'static str {
         match self {
@@ -37,35 +37,40 @@ impl Use {
 
 impl Overview {
     /// The features that this node offers, and whether each works.
-    pub fn uses(&self) -> Vec<(Use, Works)> {
+    pub fn features(&self) -> Vec<(Feature, FeatureStatus)> {
         let links = self.database.iter().flat_map(|database| {
             let can_create = database.write_blocker.is_none() && self.has_link_keys();
-            [(Use::Redirects, redirects(database)), (Use::NewLinks, if can_create { Works::Yes } else { Works::No })]
+            [
+                (Feature::Redirects, redirects(database)),
+                (Feature::NewLinks, if can_create { FeatureStatus::Up } else { FeatureStatus::Down }),
+            ]
         });
-        let all = links.chain(self.contact.as_ref().map(|contact| (Use::Ids, self.ids(contact))));
-        all.map(|(usage, works)| {
-            (usage, if self.refusals.is_empty() { self.in_practice(usage, works) } else { Works::No })
+        let all = links.chain(self.contact.as_ref().map(|contact| (Feature::Ids, self.ids(contact))));
+        all.map(|(feature, status)| {
+            (feature, if self.refusals.is_empty() { self.in_practice(feature, status) } else { FeatureStatus::Down })
         })
         .collect()
     }
 
-    /// Downgrades `works` to `Partly` if real requests keep failing although the servers look healthy.
-    fn in_practice(&self, usage: Use, works: Works) -> Works {
-        let purpose = match usage {
-            Use::Redirects => Purpose::Redirects,
-            Use::NewLinks => Purpose::NewLinks,
-            Use::Ids => Purpose::Ids,
+    /// Downgrades `status` to `Degraded` if real requests keep failing although the servers look healthy.
+    fn in_practice(&self, feature: Feature, status: FeatureStatus) -> FeatureStatus {
+        let purpose = match feature {
+            Feature::Redirects => Purpose::Redirects,
+            Feature::NewLinks => Purpose::NewLinks,
+            Feature::Ids => Purpose::Ids,
         };
         let keeps_failing = self.failing.iter().any(|failing| failing.purpose == purpose);
         let loses_connections = self.losses.iter().any(|(loss, _)| matches!(loss, Loss::Connections | Loss::Accepts));
-        match works {
-            Works::Yes if keeps_failing => Works::Partly("requests keep failing"),
-            Works::Yes if loses_connections => Works::Partly("new connections keep failing"),
-            Works::Yes if self.has_invalid_certificate(TlsPort::Https) => Works::Partly("new HTTPS connections fail"),
-            Works::Yes if usage == Use::Ids && self.has_invalid_certificate(TlsPort::Resp) => {
-                Works::Partly("new connections to the Redis port fail")
+        match status {
+            FeatureStatus::Up if keeps_failing => FeatureStatus::Degraded("requests keep failing"),
+            FeatureStatus::Up if loses_connections => FeatureStatus::Degraded("new connections keep failing"),
+            FeatureStatus::Up if self.has_invalid_certificate(TlsPort::Https) => {
+                FeatureStatus::Degraded("new HTTPS connections fail")
             }
-            _ => works,
+            FeatureStatus::Up if feature == Feature::Ids && self.has_invalid_certificate(TlsPort::Resp) => {
+                FeatureStatus::Degraded("new connections to the Redis port fail")
+            }
+            _ => status,
         }
     }
 
@@ -77,8 +82,8 @@ impl Overview {
     /// IDs count only once a client has requested some.
     pub fn is_down(&self) -> bool {
         let serves_ids = self.database.is_none() || self.namespaces().next().is_some();
-        let fails = |(usage, works)| works == Works::No && (usage != Use::Ids || serves_ids);
-        !self.refusals.is_empty() || self.uses().into_iter().any(fails)
+        let fails = |(feature, status)| status == FeatureStatus::Down && (feature != Feature::Ids || serves_ids);
+        !self.refusals.is_empty() || self.features().into_iter().any(fails)
     }
 
     /// Whether any source has a key for a new link.
@@ -92,35 +97,35 @@ impl Overview {
         self.reserved.iter().filter(|reserved| !reserved.namespace.is_links())
     }
 
-    fn ids(&self, contact: &Contact) -> Works {
+    fn ids(&self, contact: &Contact) -> FeatureStatus {
         if *contact != Contact::Works {
             let has_some = self.worker == Some(Ok(())) || self.namespaces().any(|reserved| !reserved.lasts.is_zero());
             if has_some || self.tenants_with_ids > 0 {
-                Works::Partly("only reserved IDs are left, and ordered namespaces have none")
+                FeatureStatus::Degraded("only reserved IDs are left, and ordered namespaces have none")
             } else {
-                Works::No
+                FeatureStatus::Down
             }
         } else if self.database.as_ref().is_some_and(|database| !database.can_read) {
-            Works::Partly("API keys that are stored in the database fail")
+            FeatureStatus::Degraded("API keys that are stored in the database fail")
         } else if !self.condition.paused.is_empty() {
-            Works::Partly("paused namespaces fail")
+            FeatureStatus::Degraded("paused namespaces fail")
         } else if self.paused_patterns().next().is_some() {
-            Works::Partly("new namespaces of paused patterns fail")
+            FeatureStatus::Degraded("new namespaces of paused patterns fail")
         } else if self.time_ahead().is_some() {
-            Works::Partly("Snowflake IDs fail, and periodic ones may")
+            FeatureStatus::Degraded("Snowflake IDs fail, and periodic ones may")
         } else if matches!(self.worker, Some(Err(_))) {
-            Works::Partly("Snowflake IDs fail")
+            FeatureStatus::Degraded("Snowflake IDs fail")
         } else {
-            Works::Yes
+            FeatureStatus::Up
         }
     }
 }
 
 /// Whether redirects work. Without a readable database the answer is no, although cached links still redirect.
-const fn redirects(database: &Database) -> Works {
+const fn redirects(database: &Database) -> FeatureStatus {
     match database.write_blocker {
-        _ if !database.can_read => Works::No,
-        Some(_) => Works::Partly("links with a visit limit fail"),
-        None => Works::Yes,
+        _ if !database.can_read => FeatureStatus::Down,
+        Some(_) => FeatureStatus::Degraded("links with a visit limit fail"),
+        None => FeatureStatus::Up,
     }
 }

@@ -34,7 +34,7 @@ impl Order {
 
 /// What is left of a namespace.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Supply {
+pub struct RemainingIds {
     pub name: NamespaceName,
     /// What the namespace's IDs look like. `None` if they are plain counters.
     pub shape: Option<Shape>,
@@ -63,7 +63,7 @@ pub struct Supply {
     pub lasts: Option<Duration>,
 }
 
-impl Supply {
+impl RemainingIds {
     /// Whether it is time for a warning. The alert `StintNamespaceNearlyUsed` has the same threshold.
     pub fn is_nearly_used(&self) -> bool {
         self.used_percent >= 80.0
@@ -125,24 +125,24 @@ mod tests {
     #[test]
     fn the_rest_lasts_as_long_as_the_rate_of_the_last_day_says() {
         let recent = Some(RecentGrants { ids: 48_000, since_ms: HOUR_MS });
-        let supply = Supply::new(status(Some(100_000), 60_000), recent, 25 * HOUR_MS);
-        assert_eq!((supply.left, supply.per_day), (40_000, Some(48_000)));
-        assert_eq!(supply.lasts, Some(Duration::from_hours(20)));
-        let unlimited = Supply::new(status(None, 60_000), recent, 25 * HOUR_MS);
+        let remaining = RemainingIds::new(status(Some(100_000), 60_000), recent, 25 * HOUR_MS);
+        assert_eq!((remaining.left, remaining.per_day), (40_000, Some(48_000)));
+        assert_eq!(remaining.lasts, Some(Duration::from_hours(20)));
+        let unlimited = RemainingIds::new(status(None, 60_000), recent, 25 * HOUR_MS);
         assert!(unlimited.lasts.is_some_and(|lasts| lasts > Duration::from_hours(1 << 40)), "{unlimited:?}");
     }
 
     #[test]
     fn a_young_namespace_has_its_real_rate_after_a_minute() {
         let recent = Some(RecentGrants { ids: 1_000, since_ms: 0 });
-        assert_eq!(Supply::new(status(None, 1_000), recent, 59_000).per_day, None);
-        assert_eq!(Supply::new(status(None, 1_000), recent, 120_000).per_day, Some(720_000));
+        assert_eq!(RemainingIds::new(status(None, 1_000), recent, 59_000).per_day, None);
+        assert_eq!(RemainingIds::new(status(None, 1_000), recent, 120_000).per_day, Some(720_000));
     }
 
     #[test]
     fn without_recent_grants_only_an_empty_namespace_has_an_end() {
-        let idle = Supply::new(status(Some(10), 9), None, 0);
+        let idle = RemainingIds::new(status(Some(10), 9), None, 0);
         assert_eq!((idle.left, idle.per_day, idle.lasts), (1, None, None));
-        assert_eq!(Supply::new(status(Some(10), 10), None, 0).lasts, Some(Duration::ZERO));
+        assert_eq!(RemainingIds::new(status(Some(10), 10), None, 0).lasts, Some(Duration::ZERO));
     }
 }
