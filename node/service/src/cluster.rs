@@ -25,7 +25,7 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, Listed, MemberStatus};
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::failing::Failing;
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 
 use self::watching::Memory;
 use super::health::{self, Check, Health};
@@ -98,7 +98,7 @@ pub struct Overview {
     /// The requests and background tasks that keep failing.
     pub failing: Vec<Failing>,
     /// The work that the node keeps dropping, and how much of it.
-    pub losses: Vec<(Loss, u64)>,
+    pub losses: Vec<(DroppedWork, u64)>,
     /// How long the oldest clicks have waited to be counted.
     pub click_delay: Duration,
     /// `None` if the node serves only IDs.

@@ -38,7 +38,7 @@ use stint_service::pools::ManagePools;
 use stint_service::warm_up::WarmUp;
 use stint_service::workers::LeaseWorkers;
 use stint_tasks::lifecycle::Tasks;
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 use stint_telemetry::metrics::{HttpMetrics, KeyMetrics, LinkMetrics, Registry, SignInMetrics};
 use tokio_util::sync::CancellationToken;
 
@@ -108,7 +108,7 @@ pub(super) fn id_api(
     };
     let IdParts { allocator, registry, background, .. } = parts;
     let namespaces: Arc<dyn NamespaceSource> = parts.namespaces.clone();
-    runtime.traces.count_dropped_in(registry.loss(Loss::Spans));
+    runtime.traces.count_dropped_in(registry.loss(DroppedWork::Spans));
     let failures = start_failure_log(registry, background, Arc::clone(&allocator));
     let key_metrics = KeyMetrics::new(registry);
     if let Some(file) = parts.keys.file.clone() {

@@ -19,7 +19,7 @@ use stint_service::cluster::InspectCluster;
 use stint_service::health::Health;
 use stint_tasks::lifecycle::{Readiness, Tasks, raise_open_file_limit};
 use stint_telemetry::log;
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 use stint_telemetry::metrics::{AdminMetrics, Registry, RespMetrics};
 use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
@@ -120,7 +120,7 @@ impl Ports {
         runtime: &Runtime,
     ) -> anyhow::Result<Frontend> {
         let mut frontend = self.frontend;
-        let lost = |port| LostConnections::new(registry, Loss::Connections, port);
+        let lost = |port| LostConnections::new(registry, DroppedWork::Connections, port);
         if let Some(mut port) = self.https {
             let tls = port.start_tls(&frontend.servers, registry, runtime);
             frontend.serve(HTTPS_PORT, port.listener, router.clone(), tls, lost("https"))?;
@@ -144,7 +144,7 @@ impl Ports {
                 limits: api.clients.limits.clone(),
                 failures: Arc::clone(&api.failures),
                 metrics: RespMetrics::new(registry),
-                transactions: TransactionMemory::new(registry.loss(Loss::Requests)),
+                transactions: TransactionMemory::new(registry.loss(DroppedWork::Requests)),
             };
             let (deadline, stopping) = (frontend.deadline, api.stopping.clone());
             let server = RespServer { commands, tls, max_connections, lost: lost("resp"), timeout, deadline, stopping };
@@ -200,7 +200,7 @@ impl Frontend {
         cluster: Option<Arc<InspectCluster>>,
         runtime: &Runtime,
     ) -> anyhow::Result<SocketAddr> {
-        log::count_dropped(registry.loss(Loss::LogLines));
+        log::count_dropped(registry.loss(DroppedWork::LogLines));
         let admin = Admin {
             registry: registry.clone(),
             metrics: AdminMetrics::new(registry),
@@ -214,7 +214,7 @@ impl Frontend {
             listener,
             admin::router(admin).into(),
             None,
-            LostConnections::new(registry, Loss::AdminConnections, "admin"),
+            LostConnections::new(registry, DroppedWork::AdminConnections, "admin"),
         )
     }
 

@@ -39,7 +39,7 @@ use stint_service::writers;
 use stint_storage::Stores;
 use stint_tasks::cleanup::keep_clean;
 use stint_tasks::lifecycle::Tasks;
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 use stint_telemetry::metrics::{ClickMetrics, Registry};
 
 use super::Runtime;
@@ -121,7 +121,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     parts.known.clicks = Some(clicks.metrics);
     parts.known.countries.clone_from(&settings.countries);
     let codec = Arc::new(KeyCodec::new(code_key));
-    let audit = AuditLog { store: Some(stores.audit), clock: clock(), dropped: registry.loss(Loss::Records) };
+    let audit = AuditLog { store: Some(stores.audit), clock: clock(), dropped: registry.loss(DroppedWork::Records) };
     let keys = Arc::new(ManageKeys::new(stores.keys, audit.clone(), clock(), entropy()));
     let sessions = Sessions::new(code_key, entropy());
     let sso_policy = settings.sso.as_ref().map(super::sso::SsoSettings::policy).unwrap_or_default();

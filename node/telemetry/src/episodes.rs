@@ -16,7 +16,7 @@ pub const MAX_CAUSES: usize = 32;
 
 /// The ongoing episodes, by their cause. `None` stands for all causes beyond [`MAX_CAUSES`].
 #[derive(Debug)]
-pub struct Episodes<C>(Mutex<HashMap<Option<C>, Episode>>);
+pub struct LogDeduplicator<C>(Mutex<HashMap<Option<C>, Episode>>);
 
 /// Events with the same cause, and no whole interval between two reviews without one.
 #[derive(Debug)]
@@ -38,13 +38,13 @@ pub enum Review {
     Ended { count: u64, first_at: UnixMs, last_at: UnixMs },
 }
 
-impl<C> Default for Episodes<C> {
+impl<C> Default for LogDeduplicator<C> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<C: Clone + Eq + Hash> Episodes<C> {
+impl<C: Clone + Eq + Hash> LogDeduplicator<C> {
     /// Counts an event. Returns whether it begins an episode, and so should be logged.
     pub fn begins(&self, cause: C) -> bool {
         let (mut episodes, now) = (self.0.lock(), now());
@@ -80,7 +80,7 @@ impl<C: Clone + Eq + Hash> Episodes<C> {
 }
 
 /// Limits a message that thousands of tasks may want to log at once, such as one for each namespace, to five lines a
-/// minute. Unlike [`Episodes`], it needs no reviews.
+/// minute. Unlike [`LogDeduplicator`], it needs no reviews.
 #[derive(Debug, Default)]
 pub struct LineLimit(Mutex<Throttle<()>>);
 
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn only_the_first_event_of_each_cause_is_logged_until_it_has_ended() {
-        let episodes = Episodes::default();
+        let episodes = LogDeduplicator::default();
         assert_eq!(["database", "allocator", "database"].map(|cause| episodes.begins(cause)), [true, true, false]);
         assert_eq!(episodes.review(), [(Some("database"), Review::Continues { more: 1 })]);
         assert!(!episodes.begins("database"), "the episode continues");
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn memory_is_bounded_however_many_causes_there_are() {
-        let episodes = Episodes::default();
+        let episodes = LogDeduplicator::default();
         assert_eq!((0..1000).filter(|cause| episodes.begins(*cause)).count(), MAX_CAUSES + 1);
         assert_eq!(episodes.review(), [(None, Review::Continues { more: 967 })]);
     }

@@ -15,7 +15,7 @@ const REPORTED_FOR: Duration = Duration::from_mins(1);
 
 /// A kind of work that a node can drop. A caller's own limits cause no loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loss {
+pub enum DroppedWork {
     /// Connections that were closed at `http.max_connections`.
     Connections,
     /// The same on the admin port, which users don't notice.
@@ -45,7 +45,7 @@ pub enum Loss {
 
 /// The recent losses of one node. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct LossTracker(Arc<[Mutex<Option<Episode>>; Loss::ALL.len()]>);
+pub struct LossTracker(Arc<[Mutex<Option<Episode>>; DroppedWork::ALL.len()]>);
 
 /// Losses of one kind, with less than a minute between them.
 #[derive(Clone, Copy, Debug)]
@@ -58,12 +58,12 @@ struct Episode {
 
 /// Raises metrics, and tells the tracker.
 struct TrackedCounter {
-    loss: Loss,
+    loss: DroppedWork,
     tracker: LossTracker,
     metrics: [Counter; 2],
 }
 
-impl Loss {
+impl DroppedWork {
     /// All kinds, the most important first.
     pub const ALL: [Self; 13] = [
         Self::Connections,
@@ -107,20 +107,20 @@ impl Loss {
 
 impl LossTracker {
     /// A counter that records `loss` here, and also raises `metrics`.
-    pub(crate) fn counter(&self, loss: Loss, metrics: [Counter; 2]) -> Counter {
+    pub(crate) fn counter(&self, loss: DroppedWork, metrics: [Counter; 2]) -> Counter {
         Counter::from_arc(Arc::new(TrackedCounter { loss, tracker: self.clone(), metrics }))
     }
 
     /// The losses that go on, each with its count since it began.
-    pub fn ongoing(&self) -> Vec<(Loss, u64)> {
-        let report = |loss: Loss| {
+    pub fn ongoing(&self) -> Vec<(DroppedWork, u64)> {
+        let report = |loss: DroppedWork| {
             let episode = self.0[loss as usize].lock().filter(Episode::is_recent)?;
             (episode.seconds >= MIN_SECONDS || loss.is_reported_at_once()).then_some((loss, episode.count))
         };
-        Loss::ALL.into_iter().filter_map(report).collect()
+        DroppedWork::ALL.into_iter().filter_map(report).collect()
     }
 
-    fn note(&self, loss: Loss, count: u64) {
+    fn note(&self, loss: DroppedWork, count: u64) {
         let mut known = self.0[loss as usize].lock();
         known.take_if(|episode| !episode.is_recent());
         let episode = known.get_or_insert_with(|| Episode { count: 0, seconds: 1, last_second: Instant::now() });
@@ -161,16 +161,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_burst_is_reported_only_if_data_is_lost_and_each_report_ends_after_a_minute() {
         let registry = Registry::new().unwrap();
-        let connections = registry.loss(Loss::Connections);
+        let connections = registry.loss(DroppedWork::Connections);
         (0..50).for_each(|_| connections.increment(1));
-        registry.loss(Loss::Clicks).increment(7);
-        registry.loss(Loss::ClickChunks).increment(0);
+        registry.loss(DroppedWork::Clicks).increment(7);
+        registry.loss(DroppedWork::ClickChunks).increment(0);
         for _ in 0..2 {
-            assert_eq!(registry.losses.ongoing(), [(Loss::Clicks, 7)]);
+            assert_eq!(registry.losses.ongoing(), [(DroppedWork::Clicks, 7)]);
             advance(Duration::from_secs(40)).await;
             connections.increment(1);
         }
-        assert_eq!(registry.losses.ongoing(), [(Loss::Connections, 52)]);
+        assert_eq!(registry.losses.ongoing(), [(DroppedWork::Connections, 52)]);
         advance(REPORTED_FOR).await;
         connections.increment(1);
         assert_eq!(registry.losses.ongoing(), []);

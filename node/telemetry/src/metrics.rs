@@ -46,7 +46,7 @@ pub use sign_ins::SignInMetrics;
 pub use snowflake::{Discard, SnowflakeMetrics};
 
 use crate::failing::{FailureTracker, TaskMonitor};
-use crate::losses::{Loss, LossTracker};
+use crate::losses::{DroppedWork, LossTracker};
 
 /// The histogram buckets for durations, in seconds: from a cache hit to a timeout.
 const DURATION_BOUNDS: [f64; 14] =
@@ -146,12 +146,12 @@ impl Registry {
     }
 
     /// The counter for dropped work. It raises `stint_dropped_total{what}`, and tells the diagnosis.
-    pub fn loss(&self, loss: Loss) -> Counter {
+    pub fn loss(&self, loss: DroppedWork) -> Counter {
         self.loss_also_in(loss, Counter::noop())
     }
 
     /// Like [`Self::loss`], for work that has a metric of its own too.
-    fn loss_also_in(&self, loss: Loss, own: Counter) -> Counter {
+    fn loss_also_in(&self, loss: DroppedWork, own: Counter) -> Counter {
         let help = "Work that was dropped because a shared limit was reached or a server failed, such as `connections` \
                     or `clicks`. docs/running/failures.md lists all kinds.";
         self.describe_counter("stint_dropped_total", help);

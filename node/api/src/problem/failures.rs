@@ -9,9 +9,9 @@ use stint_model::ports::coordination::{Allocator, CoordinationError};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::trace::TraceContext;
 use stint_tasks::shares::Busy;
-use stint_telemetry::episodes::{Episodes, REVIEW_EVERY, Review};
+use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{FailureTracker, Work};
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 use stint_telemetry::metrics::Registry;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -24,25 +24,25 @@ use super::{Problem, ProblemKind};
 /// for each cause.
 #[derive(Debug)]
 pub struct Failures {
-    outages: Episodes<(ProblemKind, String)>,
+    outages: LogDeduplicator<(ProblemKind, String)>,
     pub(crate) waits: Waits,
     pub(crate) refusals: Refusals,
     pub(crate) tracker: FailureTracker,
-    /// See [`Loss::Requests`].
+    /// See [`DroppedWork::Requests`].
     crowded_out: Counter,
-    /// See [`Loss::Downloads`].
+    /// See [`DroppedWork::Downloads`].
     pub cut_off: Counter,
 }
 
 impl Failures {
     pub fn new(registry: &Registry) -> Self {
         Self {
-            outages: Episodes::default(),
+            outages: LogDeduplicator::default(),
             waits: Waits::new(registry),
             refusals: Refusals::default(),
             tracker: registry.failures.clone(),
-            crowded_out: registry.loss(Loss::Requests),
-            cut_off: registry.loss(Loss::Downloads),
+            crowded_out: registry.loss(DroppedWork::Requests),
+            cut_off: registry.loss(DroppedWork::Downloads),
         }
     }
 

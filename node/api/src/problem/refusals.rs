@@ -13,7 +13,7 @@ use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::identity::Identity;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::trace::TraceContext;
-use stint_telemetry::episodes::{Episodes, REVIEW_EVERY, Review};
+use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{Purpose, Work};
 use stint_telemetry::metrics::Port;
 use tokio::sync::Notify;
@@ -96,8 +96,8 @@ struct First {
 /// The refused services of one node. They have their own table, so that they can't crowd out the lines of an outage.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
-    episodes: Episodes<Cause>,
-    unknown_keys: Episodes<()>,
+    episodes: LogDeduplicator<Cause>,
+    unknown_keys: LogDeduplicator<()>,
     /// Lines that wait until it is known whether the caller's namespace exists. Each has begun an episode, so there are
     /// only a few.
     unnamed: Mutex<Vec<(First, NamespaceName)>>,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use stint_model::ports::trace::TraceContext;
-use stint_telemetry::episodes::{Episodes, REVIEW_EVERY, Review, milliseconds};
+use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review, milliseconds};
 use stint_telemetry::failing::{FailureTracker, Purpose, Work};
 use stint_telemetry::metrics::{AbandonedRequests, Port, Registry};
 
@@ -39,7 +39,7 @@ struct Cause {
 /// The slow and abandoned requests of one node.
 #[derive(Debug)]
 pub(crate) struct Waits {
-    episodes: Episodes<Cause>,
+    episodes: LogDeduplicator<Cause>,
     abandoned: AbandonedRequests,
     tracker: FailureTracker,
 }
@@ -47,7 +47,7 @@ pub(crate) struct Waits {
 impl Waits {
     pub(super) fn new(registry: &Registry) -> Self {
         let abandoned = AbandonedRequests::new(registry);
-        Self { episodes: Episodes::default(), abandoned, tracker: registry.failures.clone() }
+        Self { episodes: LogDeduplicator::default(), abandoned, tracker: registry.failures.clone() }
     }
 
     #[cold]

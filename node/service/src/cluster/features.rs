@@ -3,7 +3,7 @@
 use stint_model::domain::certificate::TlsPort;
 use stint_model::domain::database::Database;
 use stint_telemetry::failing::Purpose;
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 
 use super::{Contact, Overview, ReservedIds};
 
@@ -60,7 +60,8 @@ impl Overview {
             Feature::Ids => Purpose::Ids,
         };
         let keeps_failing = self.failing.iter().any(|failing| failing.purpose == purpose);
-        let loses_connections = self.losses.iter().any(|(loss, _)| matches!(loss, Loss::Connections | Loss::Accepts));
+        let loses_connections =
+            self.losses.iter().any(|(loss, _)| matches!(loss, DroppedWork::Connections | DroppedWork::Accepts));
         match status {
             FeatureStatus::Up if keeps_failing => FeatureStatus::Degraded("requests keep failing"),
             FeatureStatus::Up if loses_connections => FeatureStatus::Degraded("new connections keep failing"),

@@ -10,7 +10,7 @@ use stint_model::domain::database::{Cause, ConnectionBudget, Database, WriteBloc
 use stint_model::domain::warning::Warning;
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
 use stint_telemetry::failing::{Failing, Purpose};
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 
 use super::{Contact, Member, MemberState, Overview, ReservedIds};
 use crate::namespaces::Rest;
@@ -110,7 +110,7 @@ pub enum Finding {
     /// These background tasks keep failing, with the same cause.
     TasksFail(Vec<Failing>),
     /// The node keeps dropping this kind of work, and has dropped so much.
-    WorkDropped(Loss, u64),
+    WorkDropped(DroppedWork, u64),
     /// The oldest clicks have waited this long to be counted.
     StatisticsLate(Duration),
     /// The node's clock is this many milliseconds ahead of the database's. The number is negative if it is behind.
@@ -158,7 +158,7 @@ impl Finding {
                 | Self::TimeAhead(_)
                 | Self::RequestsFail(_)
                 | Self::Certificate(_, CertificateProblem::Expired { .. } | CertificateProblem::NotValidUntil(_))
-                | Self::WorkDropped(Loss::Connections | Loss::Accepts | Loss::Clicks, _)
+                | Self::WorkDropped(DroppedWork::Connections | DroppedWork::Accepts | DroppedWork::Clicks, _)
         )
     }
 

@@ -12,7 +12,7 @@ use tracing::{Event, Subscriber};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
-use crate::episodes::{Episodes, REVIEW_EVERY, Review, milliseconds};
+use crate::episodes::{LogDeduplicator, REVIEW_EVERY, Review, milliseconds};
 
 /// sqlx's own target, so that a filter for it applies to these lines too.
 const TARGET: &str = "sqlx::query";
@@ -20,7 +20,7 @@ const TARGET: &str = "sqlx::query";
 const LOGGED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The episodes of slow statements, by their first four words.
-static EPISODES: LazyLock<Episodes<String>> = LazyLock::new(Episodes::default);
+static EPISODES: LazyLock<LogDeduplicator<String>> = LazyLock::new(LogDeduplicator::default);
 /// The statements that have begun an episode, and aren't logged yet. A layer can't log by itself.
 static FIRSTS: Mutex<Vec<Statement>> = Mutex::new(Vec::new());
 

@@ -4,7 +4,7 @@ use metrics::{Counter, Gauge};
 
 use super::Registry;
 use crate::failing::TaskMonitor;
-use crate::losses::Loss;
+use crate::losses::DroppedWork;
 
 /// Metrics of the shared cache, and of following the change record.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ impl CacheMetrics {
             links: reads("link"),
             aliases: reads("alias"),
             errors: registry.counter("stint_cache_errors_total", &[]),
-            dropped_full: registry.loss_also_in(Loss::CacheWrites, dropped("full")),
+            dropped_full: registry.loss_also_in(DroppedWork::CacheWrites, dropped("full")),
             dropped_stale: dropped("stale"),
             dropped_untrusted: dropped("untrusted"),
             trusted: registry.gauge("stint_cache_trusted", &[]),

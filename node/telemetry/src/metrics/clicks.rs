@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::Registry;
 use crate::failing::TaskMonitor;
-use crate::losses::Loss;
+use crate::losses::DroppedWork;
 
 /// Metrics of counting clicks. All handles are registered at the start.
 #[derive(Clone, Debug)]
@@ -17,9 +17,9 @@ pub struct ClickMetrics {
     pub collected: Counter,
     /// `stint_clicks_total{outcome="shed"}`: dropped, because too much was waiting or the node had to stop.
     pub shed: Counter,
-    /// See [`Loss::ClickDetails`].
+    /// See [`DroppedWork::ClickDetails`].
     pub without_details: Counter,
-    /// See [`Loss::ClickStreams`].
+    /// See [`DroppedWork::ClickStreams`].
     pub lost_streams: Counter,
     /// `stint_clicks_total{outcome="counted"}`: added to the statistics by this node, whichever node collected them.
     pub counted: Counter,
@@ -96,9 +96,9 @@ impl ClickMetrics {
         let chunks = |outcome| registry.counter("stint_click_chunks_total", &[("outcome", outcome)]);
         Self {
             collected: clicks("collected"),
-            shed: registry.loss_also_in(Loss::Clicks, clicks("shed")),
-            without_details: registry.loss(Loss::ClickDetails),
-            lost_streams: registry.loss(Loss::ClickStreams),
+            shed: registry.loss_also_in(DroppedWork::Clicks, clicks("shed")),
+            without_details: registry.loss(DroppedWork::ClickDetails),
+            lost_streams: registry.loss(DroppedWork::ClickStreams),
             counting: registry.task("click-counting", "count clicks"),
             cleanup: registry.task("click-cleanup", "delete old statistics"),
             streaming: registry.failures.monitor("send clicks to Redis"),
@@ -109,8 +109,8 @@ impl ClickMetrics {
             streamed: chunks("streamed"),
             direct: chunks("direct"),
             consumed: chunks("consumed"),
-            damaged: registry.loss_also_in(Loss::ClickChunks, chunks("damaged")),
-            stale: registry.loss_also_in(Loss::ClickChunks, chunks("stale")),
+            damaged: registry.loss_also_in(DroppedWork::ClickChunks, chunks("damaged")),
+            stale: registry.loss_also_in(DroppedWork::ClickChunks, chunks("stale")),
             stream_delay: delay("stream"),
             queue_delay: delay("queue"),
             stream_entries: registry.gauge("stint_click_stream_entries", &[]),

@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::io;
 
 use metrics::Counter;
-use stint_telemetry::episodes::{Episodes, REVIEW_EVERY, Review};
-use stint_telemetry::losses::Loss;
+use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};
+use stint_telemetry::losses::DroppedWork;
 use stint_telemetry::metrics::Registry;
 use tokio::time::sleep;
 
@@ -18,16 +18,16 @@ const NOT_ACCEPTED: &str = "connections can't be accepted";
 pub struct LostConnections {
     port: &'static str,
     over_limit: Counter,
-    /// See [`Loss::Accepts`].
+    /// See [`DroppedWork::Accepts`].
     not_accepted: Counter,
-    episodes: Episodes<&'static str>,
+    episodes: LogDeduplicator<&'static str>,
 }
 
 impl LostConnections {
     /// `over_limit` is the kind of loss if the port has too many connections. `port` is its name in the log.
-    pub fn new(registry: &Registry, over_limit: Loss, port: &'static str) -> Self {
-        let (over_limit, not_accepted) = (registry.loss(over_limit), registry.loss(Loss::Accepts));
-        Self { port, over_limit, not_accepted, episodes: Episodes::default() }
+    pub fn new(registry: &Registry, over_limit: DroppedWork, port: &'static str) -> Self {
+        let (over_limit, not_accepted) = (registry.loss(over_limit), registry.loss(DroppedWork::Accepts));
+        Self { port, over_limit, not_accepted, episodes: LogDeduplicator::default() }
     }
 
     pub(crate) fn note_over_limit(&self) {

@@ -6,7 +6,7 @@ use std::net::TcpStream as Client;
 use axum::Router;
 use axum::routing::get;
 use stint_tasks::lifecycle::Tasks;
-use stint_telemetry::losses::Loss;
+use stint_telemetry::losses::DroppedWork;
 use stint_telemetry::metrics::Registry;
 
 use super::*;
@@ -24,7 +24,7 @@ fn server() -> (Server, impl Future<Output = ()> + Send + 'static) {
         router.into(),
         None,
         limits,
-        LostConnections::new(&Registry::new().unwrap(), Loss::Connections, "http"),
+        LostConnections::new(&Registry::new().unwrap(), DroppedWork::Connections, "http"),
     )
     .unwrap()
 }
@@ -67,7 +67,7 @@ async fn a_bound_address_refuses_connections_until_the_server_starts() {
         Router::new().into(),
         None,
         limits,
-        LostConnections::new(&Registry::new().unwrap(), Loss::Connections, "http"),
+        LostConnections::new(&Registry::new().unwrap(), DroppedWork::Connections, "http"),
     )
     .unwrap();
     Client::connect(address).unwrap();
