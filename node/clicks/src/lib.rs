@@ -1,6 +1,6 @@
 //! Turns redirects into click statistics, in the background. Begin with [`start`], which connects these stages:
 //!
-//! 1. `collector` buffers each visit in memory, and `digest` aggregates the visits into counts per link.
+//! 1. `collector` buffers each visit in memory, and `aggregator` aggregates the visits into counts per link.
 //! 2. `sender` sends the counts to a Redis stream in *chunks*, ten times a second.
 //! 3. `consumer` moves each chunk exactly once to a queue in the database. Without Redis, or while the consumer lags,
 //!    the sender appends to that queue directly.
@@ -10,12 +10,12 @@
 //! `docs/running/failures.md` says which clicks can be lost, and `docs/reference/limits.md` has the sizes.
 
 mod agent;
+mod aggregator;
 mod cleanup;
 mod collector;
 mod consumer;
 mod counter;
 mod countries;
-mod digest;
 mod entry;
 mod origin;
 mod redis_stream;
@@ -40,12 +40,12 @@ use stint_telemetry::metrics::ClickMetrics;
 use tokio_util::sync::CancellationToken;
 
 pub use self::agent::{Agent, AgentKind};
+use self::aggregator::ClickAggregator;
 pub use self::cleanup::OldClicks;
 pub use self::collector::{Collector, Profile, Target, Visit};
 use self::consumer::Consumer;
 use self::counter::Counter;
 pub use self::countries::{Countries, CountriesError};
-use self::digest::Digest;
 use self::redis_stream::ClickStream;
 use self::salts::Salts;
 use self::sender::{Delivery, Sender};
@@ -132,11 +132,12 @@ pub fn start(
     }
     let in_transit = Arc::new(Transit { stream: stream.clone(), send_every: options.send_every });
     let writer = Writer::new(store, clock, counter.appended.clone());
-    let mut digest = Digest::new(options.max_waiting, salts, options.countries.clone(), metrics.shed.clone());
-    digest.without_details = metrics.without_details.clone();
-    digest.domains.clone_from(&options.domains);
+    let mut aggregator =
+        ClickAggregator::new(options.max_waiting, salts, options.countries.clone(), metrics.shed.clone());
+    aggregator.without_details = metrics.without_details.clone();
+    aggregator.domains.clone_from(&options.domains);
     let delivery = Delivery::new(process, stream, is_behind, writer, metrics.clone());
-    let sender = Sender { collector: Arc::clone(&collector), digest, delivery, options };
+    let sender = Sender { collector: Arc::clone(&collector), aggregator, delivery, options };
     // The counter stops after the sender, so that its last round has the last clicks.
     let all_sent = CancellationToken::new();
     spawn.spawn("click counter", Box::pin(counter.run(all_sent.clone())));

@@ -2,7 +2,7 @@
 //! too, it keeps them in memory and retries.
 //!
 //! A chunk keeps its ID, however often and wherever it is sent, so retries are idempotent. Chunks are built only when
-//! they can be sent. Until then, clicks wait in the `Digest`, which serves owners round-robin.
+//! they can be sent. Until then, clicks wait in the `ClickAggregator`, which serves owners round-robin.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::ClickOptions;
+use super::aggregator::ClickAggregator;
 use super::collector::Collector;
-use super::digest::Digest;
 use super::entry::encode;
 use super::redis_stream::ClickStream;
 use super::subchunks::{MAX_COST, divide};
@@ -33,7 +33,7 @@ const CHUNKS_AT_ONCE: usize = 8;
 #[derive(Debug)]
 pub(super) struct Sender {
     pub(super) collector: Arc<Collector>,
-    pub(super) digest: Digest,
+    pub(super) aggregator: ClickAggregator,
     pub(super) delivery: Delivery,
     pub(super) options: ClickOptions,
 }
@@ -56,36 +56,36 @@ pub(super) struct Delivery {
 impl Sender {
     /// Sends clicks until `stop` is cancelled, and then the last ones that were collected.
     pub(super) async fn run(mut self, stop: CancellationToken) {
-        stop.run_until_cancelled(self.digest.prepare()).await;
+        stop.run_until_cancelled(self.aggregator.prepare()).await;
         let mut rest = self.options.send_every;
         while stop.run_until_cancelled(pause(&self.collector, rest)).await.is_some() && !stop.is_cancelled() {
-            self.digest.collect(&self.collector).await;
+            self.aggregator.collect(&self.collector).await;
             let has_sent = self.send_and_collect().await;
             rest = if has_sent && self.has_more() { Duration::ZERO } else { self.options.send_every };
         }
-        self.digest.collect(&self.collector).await;
+        self.aggregator.collect(&self.collector).await;
         self.send_the_rest().await;
     }
 
     /// How many clicks by people are only in this node's memory.
     fn waiting(&self) -> u64 {
-        self.digest.clicks() + self.delivery.writer.chunks().map(ClickChunk::clicks).sum::<u64>()
+        self.aggregator.clicks() + self.delivery.writer.chunks().map(ClickChunk::clicks).sum::<u64>()
     }
 
     fn has_more(&self) -> bool {
-        !self.digest.is_empty() || self.delivery.writer.chunks().next().is_some()
+        !self.aggregator.is_empty() || self.delivery.writer.chunks().next().is_some()
     }
 
     /// Sends one batch of chunks, and returns whether any were accepted. Keeps draining the collector while it waits.
     async fn send_and_collect(&mut self) -> bool {
         let to_stream = self.delivery.can_stream() && !self.delivery.should_bypass_stream();
-        self.delivery.take_chunks(&mut self.digest, to_stream);
+        self.delivery.take_chunks(&mut self.aggregator, to_stream);
         let mut delivering = std::pin::pin!(self.delivery.deliver(to_stream));
         loop {
             tokio::select! {
                 biased;
                 has_sent = &mut delivering => return has_sent,
-                () = pause(&self.collector, self.options.send_every) => self.digest.collect(&self.collector).await,
+                () = pause(&self.collector, self.options.send_every) => self.aggregator.collect(&self.collector).await,
             }
         }
     }
@@ -100,7 +100,7 @@ impl Sender {
                 tracing::warn!(waiting, "counting the last clicks; those left after http.shutdown_deadline are lost");
             }
             let to_stream = self.delivery.can_stream();
-            self.delivery.take_chunks(&mut self.digest, to_stream);
+            self.delivery.take_chunks(&mut self.aggregator, to_stream);
             if self.delivery.deliver(to_stream).await {
                 continue;
             }
@@ -146,10 +146,10 @@ impl Delivery {
     }
 
     /// Packs buffered click counts into chunks: enough for one call of Redis or one transaction.
-    fn take_chunks(&mut self, digest: &mut Digest, to_stream: bool) {
+    fn take_chunks(&mut self, aggregator: &mut ClickAggregator, to_stream: bool) {
         let is_idle = self.writer.chunks().next().is_none();
         let room = if to_stream && is_idle { CHUNKS_AT_ONCE * MAX_COST } else { self.writer.room() };
-        for counts in divide(digest.take(room)) {
+        for counts in divide(aggregator.take(room)) {
             self.last_seq += 1;
             let chunk = ClickChunk { id: ChunkId { process: self.process, seq: self.last_seq }, counts };
             self.metrics.collected.increment(chunk.clicks());

@@ -50,14 +50,14 @@ fn person(link: &Arc<Link>, last_byte: u8) -> Visit<'static> {
     }
 }
 
-fn digest(max_links: usize) -> Digest {
-    Digest::new(max_links, Arc::new(Salts::new(&OsEntropy)), None, Counter::noop())
+fn aggregator(max_links: usize) -> ClickAggregator {
+    ClickAggregator::new(max_links, Arc::new(Salts::new(&OsEntropy)), None, Counter::noop())
 }
 
-fn count(digest: &mut Digest, visit: Visit<'_>) {
+fn count(aggregator: &mut ClickAggregator, visit: Visit<'_>) {
     let collector = Collector::new(Counter::noop());
     collector.record(visit);
-    digest.collect(&collector).now_or_never().unwrap();
+    aggregator.collect(&collector).now_or_never().unwrap();
 }
 
 fn tally(counts: &[Count], subject: Subject) -> Tally {
@@ -75,24 +75,24 @@ fn tally(counts: &[Count], subject: Subject) -> Tally {
 
 #[test]
 fn a_link_that_is_handed_over_loses_no_waiting_click() {
-    let mut digest = digest(9);
+    let mut aggregator = aggregator(9);
     let (before, after) = (link(5, 1, &[]), link(5, 2, &[]));
     for link in [&before, &before, &after] {
-        count(&mut digest, person(link, 1));
+        count(&mut aggregator, person(link, 1));
     }
-    let counts = digest.take(usize::MAX);
+    let counts = aggregator.take(usize::MAX);
     let subjects = [Subject::link(after.key), Subject::owner(before.owner), Subject::owner(after.owner)];
     assert_eq!(subjects.map(|subject| tally(&counts, subject).people), [3, 2, 1]);
 }
 
 #[test]
 fn a_click_counts_for_its_link_its_owner_its_tags_and_all_links() {
-    let mut digest = digest(9);
+    let mut aggregator = aggregator(9);
     let links = [link(5, 1, &["a", "b"]), link(6, 1, &["b"]), link(7, 2, &["b"])];
     for (link, visitors) in links.iter().zip([3, 2, 1]) {
-        (0..visitors).for_each(|visitor| count(&mut digest, person(link, visitor)));
+        (0..visitors).for_each(|visitor| count(&mut aggregator, person(link, visitor)));
     }
-    let counts = digest.take(usize::MAX);
+    let counts = aggregator.take(usize::MAX);
     let (one, two) = (OwnerId(1), OwnerId(2));
     let expected = [
         (Subject::link(links[0].key), 3, 3),
@@ -106,19 +106,19 @@ fn a_click_counts_for_its_link_its_owner_its_tags_and_all_links() {
         let tally = tally(&counts, subject);
         assert_eq!((tally.people, tally.visitors.count()), (people, visitors), "{subject:?}");
     }
-    assert_eq!((counts.len(), digest.is_empty()), (3, true));
+    assert_eq!((counts.len(), aggregator.is_empty()), (3, true));
 }
 
 #[test]
 fn programs_and_private_people_are_only_counted() {
-    let mut digest = digest(9);
+    let mut aggregator = aggregator(9);
     let link = link(5, 1, &[]);
-    count(&mut digest, person(&link, 1));
-    count(&mut digest, Visit { profile: None, ..person(&link, 2) });
-    count(&mut digest, Visit { profile: None, is_person: false, ..person(&link, 3) });
+    count(&mut aggregator, person(&link, 1));
+    count(&mut aggregator, Visit { profile: None, ..person(&link, 2) });
+    count(&mut aggregator, Visit { profile: None, is_person: false, ..person(&link, 3) });
     let library = Profile { agent: b"python-requests/2.32", ..Profile::default() };
-    count(&mut digest, Visit { profile: Some(library), ..person(&link, 4) });
-    let counts = digest.take(usize::MAX);
+    count(&mut aggregator, Visit { profile: Some(library), ..person(&link, 4) });
+    let counts = aggregator.take(usize::MAX);
     let tally = tally(&counts, Subject::ALL);
     assert_eq!((tally.people, tally.bots, tally.visitors.count()), (2, 2, 1));
     for (kind, value) in [
@@ -135,11 +135,11 @@ fn programs_and_private_people_are_only_counted() {
 
 #[test]
 fn codes_that_do_not_exist_are_counted_apart() {
-    let mut digest = digest(9);
+    let mut aggregator = aggregator(9);
     for code in ["lost", "lost", "typo"] {
-        count(&mut digest, Visit { target: Target::Missing(code.into()), ..person(&link(5, 1, &[]), 1) });
+        count(&mut aggregator, Visit { target: Target::Missing(code.into()), ..person(&link(5, 1, &[]), 1) });
     }
-    let counts = digest.take(usize::MAX);
+    let counts = aggregator.take(usize::MAX);
     assert_eq!(counts.len(), 1);
     let codes = tally(&counts, Subject::MISSING).values.ranking(Kind::Code, 9).top;
     assert_eq!(codes, [("lost".to_owned(), 2), ("typo".to_owned(), 1)]);
@@ -150,62 +150,63 @@ fn the_country_comes_from_the_file() {
     let file = file(&[(192, "DE")]);
     let path = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&path, file).unwrap();
-    let mut digest = digest(9);
-    digest.describer.countries = Some(Arc::new(Countries::open(path.path()).unwrap()));
-    count(&mut digest, person(&link(5, 1, &[]), 1));
-    let counts = digest.take(usize::MAX);
+    let mut aggregator = aggregator(9);
+    aggregator.describer.countries = Some(Arc::new(Countries::open(path.path()).unwrap()));
+    count(&mut aggregator, person(&link(5, 1, &[]), 1));
+    let counts = aggregator.take(usize::MAX);
     let countries = tally(&counts, Subject::ALL).values.ranking(Kind::Country, 9).top;
     assert_eq!(countries, [("DE".to_owned(), 1)]);
 }
 
 #[test]
 fn above_the_limit_further_links_are_dropped_and_waiting_ones_still_count() {
-    let mut digest = digest(2);
+    let mut aggregator = aggregator(2);
     for number in [1, 2, 3, 1, 3, 2] {
-        count(&mut digest, person(&link(number, 1, &[]), 1));
+        count(&mut aggregator, person(&link(number, 1, &[]), 1));
     }
-    assert_eq!(tally(&digest.take(usize::MAX), Subject::ALL).people, 4);
-    count(&mut digest, person(&link(3, 1, &[]), 1));
-    assert_eq!(tally(&digest.take(usize::MAX), Subject::ALL).people, 1, "there is room again");
+    assert_eq!(tally(&aggregator.take(usize::MAX), Subject::ALL).people, 4);
+    count(&mut aggregator, person(&link(3, 1, &[]), 1));
+    assert_eq!(tally(&aggregator.take(usize::MAX), Subject::ALL).people, 1, "there is room again");
 }
 
 #[test]
 fn an_owner_who_fills_the_memory_costs_other_owners_no_clicks_and_no_details() {
-    let mut digest = digest(100);
-    digest.details.limit = 5000;
+    let mut aggregator = aggregator(100);
+    aggregator.details.limit = 5000;
     for (owner, numbers) in [(1, 1..=300), (2, 301..=301)] {
-        numbers.for_each(|number| count(&mut digest, person(&link(number, owner, &[]), 1)));
+        numbers.for_each(|number| count(&mut aggregator, person(&link(number, owner, &[]), 1)));
     }
-    assert!((5000..6000).contains(&digest.details.used), "{}", digest.details.used);
-    let counts = digest.take(usize::MAX);
+    assert!((5000..6000).contains(&aggregator.details.used), "{}", aggregator.details.used);
+    let counts = aggregator.take(usize::MAX);
     let described = |owner| {
         let tally = tally(&counts, Subject::owner(OwnerId(owner)));
         (tally.people, tally.values.ranking(Kind::Referrer, 1).top[0].1)
     };
     assert!(matches!(described(1), (100, 5..=20)), "{:?}", described(1));
     assert_eq!(described(2), (1, 1));
-    assert_eq!((digest.links.used, digest.details.used), (0, 0));
+    assert_eq!((aggregator.links.used, aggregator.details.used), (0, 0));
 }
 
 #[test]
 fn many_owners_fill_at_most_twice_the_limit() {
-    let mut digest = digest(10);
+    let mut aggregator = aggregator(10);
     for number in 1..=50 {
-        count(&mut digest, person(&link(number, number, &[]), 1));
+        count(&mut aggregator, person(&link(number, number, &[]), 1));
     }
-    assert_eq!((digest.clicks(), digest.owners.len()), (20, 20));
+    assert_eq!((aggregator.clicks(), aggregator.owners.len()), (20, 20));
 }
 
 #[test]
 fn owners_take_turns_and_tags_are_part_of_the_cost() {
     const ROOM: usize = 20_000;
-    let mut digest = digest(5000);
+    let mut aggregator = aggregator(5000);
     for number in 1..=100 {
         let tags: Vec<String> = (0..20).map(|tag| format!("{number}-{tag}")).collect();
-        count(&mut digest, person(&link(number, 1, &tags.iter().map(String::as_str).collect::<Vec<_>>()), 1));
+        count(&mut aggregator, person(&link(number, 1, &tags.iter().map(String::as_str).collect::<Vec<_>>()), 1));
     }
-    count(&mut digest, person(&link(999, 2, &[]), 1));
-    let batches: Vec<_> = std::iter::from_fn(|| Some(digest.take(ROOM)).filter(|counts| !counts.is_empty())).collect();
+    count(&mut aggregator, person(&link(999, 2, &[]), 1));
+    let batches: Vec<_> =
+        std::iter::from_fn(|| Some(aggregator.take(ROOM)).filter(|counts| !counts.is_empty())).collect();
     assert_eq!(tally(&batches[0], Subject::owner(OwnerId(2))).people, 1);
     assert_eq!(batches.iter().map(|counts| tally(counts, Subject::ALL).people).sum::<u64>(), 101);
     let costs = batches.iter().map(|counts| counts.iter().map(Count::cost).sum::<usize>());

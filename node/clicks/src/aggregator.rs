@@ -37,7 +37,7 @@ const SMALL_SHARE: usize = 64;
 
 /// Counts that wait to be sent.
 #[derive(Debug)]
-pub(super) struct Digest {
+pub(super) struct ClickAggregator {
     /// The buffered clicks of each owner. Owners without clicks have no entry.
     owners: BTreeMap<OwnerId, OwnerClicks>,
     /// The round-robin cursor: the owner whose clicks were taken last.
@@ -94,7 +94,7 @@ impl Budget {
     }
 }
 
-impl Digest {
+impl ClickAggregator {
     pub(super) fn new(max_links: usize, salts: Arc<Salts>, countries: Option<Arc<Countries>>, shed: Counter) -> Self {
         Self {
             owners: BTreeMap::new(),
