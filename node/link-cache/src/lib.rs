@@ -1,8 +1,8 @@
 //! The cache in this process's memory (L1). Its size is limited. It never stores a link that is older than a change it
 //! knows of, and returns a link only shortly after the link was read or known to be current.
 //!
-//! For each changed link, it records the new version as a *floor*. A reader that returns from the store with an older
-//! version can neither cache nor use it. The floor is deleted once no such read can still be in progress.
+//! For each changed link, it records the new version as its minimum. A reader that returns from the store with an older
+//! version can neither cache nor use it. The minimum is deleted once no such read can still be in progress.
 //!
 //! A failover can undo changes, so versions are comparable only within a timeline. Whoever stores something names the
 //! [timeline](MemoryLinkCache::timeline) from before their read or write, and nothing of an earlier one gets in.
@@ -28,9 +28,9 @@ use stint_model::ports::clock::Clock;
 use self::hits::Hits;
 use stint_model::domain::packed_link::{pack, unpack};
 
-/// How long a changed link's floor (its lowest acceptable version) is kept: much longer than any read of the store may
+/// How long a changed link's minimum version is kept: much longer than any read of the store may
 /// take.
-const FLOOR_KEPT: Duration = Duration::from_mins(1);
+const MIN_VERSION_KEPT: Duration = Duration::from_mins(1);
 
 /// How long a link is used after it was last known to be current, unless `cache.l1_ttl` is set.
 const UNCONFIRMED_FOR: Duration = Duration::from_secs(30);
@@ -54,8 +54,8 @@ pub struct MemoryLinkCache {
     /// Link keys by alias. The aliases are bytes, so that a name built in a buffer needs no UTF-8 check.
     aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
-    floors: Mutex<Floors>,
-    /// Changes only while `floors` is locked.
+    min_versions: Mutex<MinVersions>,
+    /// Changes only while `min_versions` is locked.
     timeline: AtomicU32,
     /// Whether the cache has something from a server of another timeline.
     is_tainted: AtomicBool,
@@ -83,7 +83,7 @@ struct Packed(Box<[u8]>);
 struct BySize;
 
 #[derive(Debug, Default)]
-struct Floors {
+struct MinVersions {
     versions: HashMap<Key, i64>,
     noted: VecDeque<(Duration, Key, i64)>,
 }
@@ -103,7 +103,7 @@ impl MemoryLinkCache {
             hits: Hits::new(),
             aliases: Cache::new(entries),
             targets: Cache::new(entries),
-            floors: Mutex::default(),
+            min_versions: Mutex::default(),
             timeline: AtomicU32::new(0),
             is_tainted: AtomicBool::new(false),
             ttl,
@@ -123,7 +123,7 @@ impl MemoryLinkCache {
         let packed = self.links.get(&key)?;
         let entry = packed.unpack(key).filter(is_fresh)?;
         // The lock keeps the link from being replaced or removed after the check. A visitor doesn't wait for it.
-        if let Some(_floors) = self.floors.try_lock()
+        if let Some(_min_versions) = self.min_versions.try_lock()
             && self.links.peek(&key) == Some(packed)
         {
             self.popular.insert(key, entry.clone());
@@ -154,7 +154,7 @@ impl MemoryLinkCache {
         if self.is_tainted.swap(false, Ordering::AcqRel) {
             self.clear();
         }
-        self.floors.lock().expire(self.clock.monotonic());
+        self.min_versions.lock().expire(self.clock.monotonic());
         self.confirmed_at.fetch_max(at.as_secs(), Ordering::Release);
     }
 
@@ -169,11 +169,11 @@ impl MemoryLinkCache {
         self.timeline.load(Ordering::Acquire)
     }
 
-    /// If the timeline is another one, empties the cache and drops all floors. Read the change record again afterwards.
+    /// If the timeline is another one, empties the cache and drops all minimum versions. Read the change record again afterwards.
     pub fn set_timeline(&self, timeline: u32) {
-        let mut floors = self.floors.lock();
+        let mut min_versions = self.min_versions.lock();
         if self.timeline.swap(timeline, Ordering::AcqRel) != timeline {
-            *floors = Floors::default();
+            *min_versions = MinVersions::default();
             self.remove_all();
         }
     }
@@ -181,8 +181,8 @@ impl MemoryLinkCache {
     /// Stores a link that was read, unless a newer version or timeline was recorded in the meantime.
     pub fn remember(&self, link: &Arc<Link>, timeline: u32) {
         // Holds the lock during the insert, so that no change can be recorded in between.
-        let floors = self.floors.lock();
-        if timeline == self.timeline() && link.version >= floors.get(link.key) {
+        let min_versions = self.min_versions.lock();
+        if timeline == self.timeline() && link.version >= min_versions.get(link.key) {
             self.put(link);
         }
     }
@@ -190,45 +190,45 @@ impl MemoryLinkCache {
     /// Records a committed change. `link` is the newest version. If the timeline has changed since the write began, the
     /// change may be lost, so the link is only removed.
     pub fn note_change(&self, link: &Arc<Link>, timeline: u32) {
-        let mut floors = self.floors.lock();
+        let mut min_versions = self.min_versions.lock();
         if timeline != self.timeline() {
             self.links.remove(&link.key);
             self.popular.remove(&link.key);
             return;
         }
-        floors.raise(link.key, link.version, self.clock.monotonic());
-        if link.version >= floors.get(link.key) {
+        min_versions.raise(link.key, link.version, self.clock.monotonic());
+        if link.version >= min_versions.get(link.key) {
             self.put(link);
         }
     }
 
     /// Records that a link has reached this version, without its content. Older versions are removed.
     pub fn note_version(&self, key: Key, version: i64) {
-        let mut floors = self.floors.lock();
-        floors.raise(key, version, self.clock.monotonic());
+        let mut min_versions = self.min_versions.lock();
+        min_versions.raise(key, version, self.clock.monotonic());
         self.links.remove_if(&key, |packed| packed.version().is_none_or(|cached| cached < version));
         self.popular.remove(&key);
     }
 
-    /// Empties the cache, because its links may be outdated. Each link's floor (its lowest acceptable version) stays.
+    /// Empties the cache, because its links may be outdated. Each link's minimum version stays.
     pub fn clear(&self) {
-        let _floors = self.floors.lock();
+        let _min_versions = self.min_versions.lock();
         self.remove_all();
     }
 
     fn remove_all(&self) {
         // A read in progress can still cache an outdated link, and no change would evict it. So links that are cached
         // soon after this must expire.
-        self.confirmable_from.store((self.clock.monotonic() + FLOOR_KEPT).as_secs(), Ordering::Release);
+        self.confirmable_from.store((self.clock.monotonic() + MIN_VERSION_KEPT).as_secs(), Ordering::Release);
         self.links.clear();
         self.popular.clear();
         self.aliases.clear();
         self.targets.clear();
     }
 
-    /// The floor of a link: the lowest version that can still be returned.
-    pub fn floor(&self, key: Key) -> i64 {
-        self.floors.lock().get(key)
+    /// The lowest version of a link that can still be returned.
+    pub fn min_version(&self, key: Key) -> i64 {
+        self.min_versions.lock().get(key)
     }
 
     /// The cached link key for an alias. Within a timeline, this mapping never changes.
@@ -238,7 +238,7 @@ impl MemoryLinkCache {
 
     /// Caches the link key for an alias, unless the timeline has changed since it was read.
     pub fn remember_alias(&self, alias: &Alias, key: Key, timeline: u32) {
-        let _floors = self.floors.lock();
+        let _min_versions = self.min_versions.lock();
         if timeline == self.timeline() {
             self.aliases.insert(alias.as_str().as_bytes().into(), key);
         }
@@ -290,14 +290,14 @@ impl Weighter<Key, Entry> for BySize {
     }
 }
 
-impl Floors {
+impl MinVersions {
     fn get(&self, key: Key) -> i64 {
         self.versions.get(&key).copied().unwrap_or(0)
     }
 
     fn expire(&mut self, now: Duration) {
         while let Some(&(at, old, raised_to)) = self.noted.front() {
-            if now < at + FLOOR_KEPT {
+            if now < at + MIN_VERSION_KEPT {
                 break;
             }
             self.noted.pop_front();

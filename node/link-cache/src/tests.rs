@@ -111,7 +111,7 @@ fn a_late_reader_does_not_cache_an_old_version() {
     cache.note_change(&link(2), 0);
     cache.remember(&link(1), 0);
     assert_eq!(cache.link(link(1).key).unwrap().version, 2);
-    assert_eq!(cache.floor(link(1).key), 2);
+    assert_eq!(cache.min_version(link(1).key), 2);
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_link_changed_by_another_node_is_a_miss_until_its_new_version_is_read() {
 }
 
 #[test]
-fn clearing_forgets_links_and_keeps_floors() {
+fn clearing_forgets_links_and_keeps_min_versions() {
     let (cache, _) = cache();
     let alias: Alias = "our-summer-sale".parse().unwrap();
     cache.note_change(&link(2), 0);
@@ -144,43 +144,43 @@ fn clearing_forgets_links_and_keeps_floors() {
     cache.clear();
     assert!(cache.link(link(1).key).is_none());
     assert!(cache.alias(alias.as_str()).is_none());
-    assert_eq!(cache.floor(link(1).key), 2);
+    assert_eq!(cache.min_version(link(1).key), 2);
 }
 
 #[test]
-fn floors_are_forgotten_after_a_minute() {
+fn min_versions_are_forgotten_after_a_minute() {
     let (cache, clock) = cache();
     cache.note_change(&link(2), 0);
-    clock.advance(FLOOR_KEPT);
+    clock.advance(MIN_VERSION_KEPT);
     let other = Arc::new(Link { key: Key::new(8).unwrap(), ..(*link(2)).clone() });
     cache.note_change(&other, 0);
-    assert_eq!(cache.floor(link(1).key), 0);
-    assert_eq!(cache.floor(other.key), 2);
+    assert_eq!(cache.min_version(link(1).key), 0);
+    assert_eq!(cache.min_version(other.key), 2);
 }
 
 #[test]
-fn a_floor_ends_although_no_other_link_changes() {
+fn a_min_version_ends_although_no_other_link_changes() {
     let (cache, clock) = cache();
     cache.note_change(&link(2), 0);
-    clock.advance(FLOOR_KEPT);
+    clock.advance(MIN_VERSION_KEPT);
     cache.confirm(clock.monotonic());
-    assert_eq!(cache.floor(link(1).key), 0);
+    assert_eq!(cache.min_version(link(1).key), 0);
 }
 
 #[test]
-fn a_new_timeline_drops_the_floors_and_keeps_late_answers_out() {
+fn a_new_timeline_drops_the_min_versions_and_keeps_late_answers_out() {
     let (cache, _) = cache();
     let (key, alias): (_, Alias) = (link(1).key, "our-summer-sale".parse().unwrap());
     cache.note_change(&link(2), 0);
     cache.set_timeline(2);
     cache.remember(&link(2), 0);
     cache.remember_alias(&alias, key, 0);
-    assert_eq!((cache.link(key), cache.alias(alias.as_str()), cache.floor(key)), (None, None, 0));
+    assert_eq!((cache.link(key), cache.alias(alias.as_str()), cache.min_version(key)), (None, None, 0));
     cache.remember(&link(1), 2);
     cache.set_timeline(2);
     assert_eq!(cache.link(key), Some(link(1)));
     cache.note_change(&link(3), 0);
-    assert_eq!((cache.link(key), cache.floor(key)), (None, 0), "a write that spans the failover only evicts");
+    assert_eq!((cache.link(key), cache.min_version(key)), (None, 0), "a write that spans the failover only evicts");
 }
 
 #[test]

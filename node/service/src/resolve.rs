@@ -246,7 +246,9 @@ impl ResolveLinks {
                 // The link may have been created after the shared read began and before this request arrived.
                 None if shared.joined => {}
                 None => return Ok(None),
-                Some((link, tier)) if link.version >= self.tiers.local().floor(key) => return Ok(Some((link, tier))),
+                Some((link, tier)) if link.version >= self.tiers.local().min_version(key) => {
+                    return Ok(Some((link, tier)));
+                }
                 Some(_) => {}
             }
         }

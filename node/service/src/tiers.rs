@@ -120,7 +120,7 @@ impl Tiers {
         let timeline = self.local.timeline();
         let link = self.shared.as_ref()?.cache.link(key).await?;
         self.local.remember(&link, timeline);
-        (link.version >= self.local.floor(key)).then_some(link)
+        (link.version >= self.local.min_version(key)).then_some(link)
     }
 
     /// Caches a link that was read from the store or created in it.
@@ -135,8 +135,8 @@ impl Tiers {
     pub(super) fn accept_link(&self, answer: ReplicaAnswer<Link>, as_of: AsOf) -> Option<Arc<Link>> {
         let is_own = matches!(answer, ReplicaAnswer::Found(_));
         // A version that passes this check includes every change up to `as_of`, because the cache remembers the link's
-        // new version (its floor) for every change that a usable replica could still lack.
-        let link = Arc::new(answer.row().filter(|link| link.version >= self.local.floor(link.key))?);
+        // minimum version for every change that a usable replica could still lack.
+        let link = Arc::new(answer.row().filter(|link| link.version >= self.local.min_version(link.key))?);
         if is_own {
             self.remember(&link, as_of);
         } else {

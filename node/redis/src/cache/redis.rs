@@ -1,5 +1,5 @@
-//! The shared cache in Redis (L2). It keeps links and aliases for about a day, and a *floor* for each changed
-//! link: the oldest version that may be cached.
+//! The shared cache in Redis (L2). It keeps links and aliases for about a day, and for each changed link its
+//! *minimum version*: the oldest version that may be cached.
 //!
 //! **Invariant: a node never uses a value that is older than a recorded change**, even if Redis lost its data or
 //! restored old data. `trust` explains how. A request waits for Redis at most 100 ms. After a timeout, requests skip
@@ -79,7 +79,7 @@ struct Shared {
     names: Names,
     /// The node's in-memory cache (L1). It knows the minimum valid version of each link that changed in the last
     /// minute.
-    floors: Arc<MemoryLinkCache>,
+    local: Arc<MemoryLinkCache>,
     metrics: CacheMetrics,
     clock: Arc<dyn Clock>,
 }
@@ -91,11 +91,11 @@ pub fn prefix_of(deployment: &str) -> String {
 
 impl RedisLinkCache {
     /// A cache on `server` for names that begin with `prefix`, and a worker that must be spawned. The worker reads and
-    /// writes in batches, and ends when `stop` is cancelled. `floors` is the node's own cache in memory.
+    /// writes in batches, and ends when `stop` is cancelled. `local` is the node's own cache in memory.
     pub fn new(
         server: RedisServer,
         prefix: &str,
-        floors: Arc<MemoryLinkCache>,
+        local: Arc<MemoryLinkCache>,
         metrics: CacheMetrics,
         clock: Arc<dyn Clock>,
         entropy: &dyn Entropy,
@@ -109,7 +109,7 @@ impl RedisLinkCache {
             next_replay: Mutex::new(Instant::now()),
             scripts: Scripts::default(),
             names: Names { prefix: prefix.as_bytes().to_owned(), process: random_128(entropy) },
-            floors,
+            local,
             metrics,
             clock,
         });

@@ -166,7 +166,7 @@ impl Case {
     }
 
     fn is_noted(&self, seq: i64) -> bool {
-        self.local.floor(Key::new(seq).unwrap()) == seq + 1
+        self.local.min_version(Key::new(seq).unwrap()) == seq + 1
     }
 }
 

@@ -45,13 +45,13 @@ end
 return stored
 ";
 
-/// Invalidates changed links: replaces each outdated value by a *floor*, a marker with the link's minimum version. Then
-/// advances the node's bookmark (a counter). If the bookmark is too low, Redis has lost data: the script leaves the
-/// bookmark unchanged and returns 0.
+/// Invalidates changed links: replaces each outdated value by a marker with the link's minimum version (`floor` in the
+/// script). Then advances the node's bookmark (a counter). If the bookmark is too low, Redis has lost data: the script
+/// leaves the bookmark unchanged and returns 0.
 ///
 /// - `KEYS`: the bookmark, then the keys of the values.
-/// - `ARGV`: the bookmark's expected and next number, the TTLs of bookmark and floors in seconds, then a floor for each
-///   key.
+/// - `ARGV`: the bookmark's expected and next number, the TTLs of bookmark and markers in seconds, then a marker for
+///   each key.
 const NOTE: &str = r"
 for i = 2, #KEYS do
   local floor = ARGV[i + 3]

@@ -14,9 +14,9 @@ use super::trust::Session;
 use super::{Fetched, Shared, value};
 use crate::server::{Connection, KeySpace, within};
 
-/// The TTL of a floor, the marker that keeps old versions of a link out of Redis. It is much longer than a write may be
+/// The TTL of a minimum version, which keeps older versions of a link out of Redis. It is much longer than a write may be
 /// queued, or a replica may lag.
-const FLOOR_KEPT: Duration = Duration::from_mins(10);
+const MIN_VERSION_KEPT: Duration = Duration::from_mins(10);
 /// The TTL of a node's *bookmark*, its counter in Redis that reveals data loss. Each recorded change renews it. If it
 /// expires, the node assumes data loss and begins a new session.
 const BOOKMARK_KEPT: Duration = Duration::from_hours(24);
@@ -155,9 +155,10 @@ impl Shared {
             call.arg(self.bookmarks.expected(section))
                 .arg(*sent)
                 .arg(BOOKMARK_KEPT.as_secs())
-                .arg(FLOOR_KEPT.as_secs());
+                .arg(MIN_VERSION_KEPT.as_secs());
             for (name, version) in versions {
-                call.arg(value::encode_floor(&name, timeline, version)).key(self.names.key(layout, section, name));
+                call.arg(value::encode_min_version(&name, timeline, version))
+                    .key(self.names.key(layout, section, name));
             }
             let was_expected: bool = call.invoke_async(&mut connection.clone()).await?;
             self.bookmarks.confirmed[section].store(*sent, Ordering::Release);

@@ -154,10 +154,10 @@ async fn a_recorded_change_removes_older_values_and_keeps_them_out() {
     one.settle().await;
     assert!(other.cache.note_changes(1, &[(key, 2), (key, 1)]).await);
     assert_eq!(other.version(7).await, Some(2), "a change that the value already contains doesn't remove it");
-    let floor = Names { prefix: PREFIX.into(), process: [0; 16] }.link(link(9, 1).key);
+    let min_version = Names { prefix: PREFIX.into(), process: [0; 16] }.link(link(9, 1).key);
     assert!(other.cache.note_changes(1, &[(link(9, 1).key, 2)]).await);
     let mut connection = one.server.connection().await.unwrap();
-    let kept: u64 = redis::cmd("TTL").arg(floor).query_async(&mut connection).await.unwrap();
+    let kept: u64 = redis::cmd("TTL").arg(min_version).query_async(&mut connection).await.unwrap();
     assert!(kept >= 120, "{kept}");
 }
 

@@ -13,10 +13,10 @@
 //!    recorded, if the session ends, or if the timeline changes.
 //!
 //! Why this is enough: a link that was read at position p contains every change up to p. Each later change was
-//! recorded, either in the replay or after it. Recording a change removes older values and leaves a floor, and no value
-//! below the floor can be stored. Nodes write only in a session that they trust. They drop writes that waited for more
-//! than a few seconds, and record each change after the writes that they sent before it. So a floor is no longer needed
-//! when it expires after ten minutes.
+//! recorded, either in the replay or after it. Recording a change removes older values and leaves a minimum version,
+//! below which no value can be stored. Nodes write only in a session that they trust. They drop writes that waited for
+//! more than a few seconds, and record each change after the writes that they sent before it. So a minimum version is
+//! no longer needed when it expires after ten minutes.
 //!
 //! For rule 2, the record must show where it begins, even if nothing has changed for hours. So it is never empty:
 //! deleting old changes keeps the newest of them, and a record that is new or was emptied gets a first entry whose

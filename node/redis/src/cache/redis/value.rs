@@ -14,7 +14,7 @@ use stint_model::ports::change_feed::FeedPosition;
 /// The first byte of a value. A new format gets another number, because one Redis may contain both while nodes are
 /// upgraded.
 pub(super) const FORMAT: u8 = 5;
-const FLOOR: u8 = 0;
+const MIN_VERSION: u8 = 0;
 const LINK: u8 = 1;
 const KEY: u8 = 2;
 const HEADER: usize = 22;
@@ -33,7 +33,7 @@ pub(super) struct Stamp {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Value {
     /// An invalidation marker: versions of the link below the stamp's version are outdated.
-    Floor,
+    MinVersion,
     Link(Box<Link>),
     /// The key of the link that an alias belongs to.
     Key(Key),
@@ -53,8 +53,8 @@ pub(super) fn encode_key(name: &[u8], key: Key, as_of: FeedPosition) -> Vec<u8> 
 }
 
 /// Encodes an invalidation marker that is stored under `name`: the link's versions below `version` are outdated.
-pub(super) fn encode_floor(name: &[u8], timeline: u32, version: i64) -> Vec<u8> {
-    sealed(name, header(FLOOR, Stamp { version, as_of: FeedPosition { timeline, seq: 0 } }))
+pub(super) fn encode_min_version(name: &[u8], timeline: u32, version: i64) -> Vec<u8> {
+    sealed(name, header(MIN_VERSION, Stamp { version, as_of: FeedPosition { timeline, seq: 0 } }))
 }
 
 /// Decodes what is stored under `name`. For a link, `key` is its key. `None` if the value can't be read.
@@ -69,7 +69,7 @@ pub(super) fn decode(name: &[u8], key: Option<Key>, bytes: &[u8]) -> Option<(Sta
     let seq = i64::from_be_bytes(start[14..22].try_into().ok()?);
     let stamp = Stamp { version, as_of: FeedPosition { timeline, seq } };
     let value = match start[1] {
-        FLOOR => Value::Floor,
+        MIN_VERSION => Value::MinVersion,
         LINK => Value::Link(Box::new(unpack(key?, version, body)?)),
         KEY => Value::Key(Key::new(i64::from_be_bytes(body.try_into().ok()?))?),
         _ => return None,
@@ -143,8 +143,8 @@ mod tests {
         }
         let key = Key::new(8).unwrap();
         assert_eq!(decode(b"n", None, &encode_key(b"n", key, AT)).unwrap().1, Value::Key(key));
-        let (stamp, floor) = decode(b"n", None, &encode_floor(b"n", 3, 9)).unwrap();
-        assert_eq!((stamp.version, stamp.as_of.timeline, floor), (9, 3, Value::Floor));
+        let (stamp, min_version) = decode(b"n", None, &encode_min_version(b"n", 3, 9)).unwrap();
+        assert_eq!((stamp.version, stamp.as_of.timeline, min_version), (9, 3, Value::MinVersion));
     }
 
     #[test]

@@ -89,7 +89,7 @@ impl Shared {
             Write::Announcement => Some(Stored::Announcement),
             Write::Link(link, as_of) => {
                 let stamp = Stamp { version: link.version, as_of };
-                let is_stale = link.version < self.floors.floor(link.key);
+                let is_stale = link.version < self.local.min_version(link.key);
                 let name = self.names.link(link.key);
                 (!is_late && !is_stale && stamp.fits(scope))
                     .then(|| Stored::Value(name.clone(), value::encode_link(&name, &link, as_of)))
