@@ -18,6 +18,7 @@ mod import;
 mod keys;
 mod links;
 mod namespaces;
+mod pattern_list;
 mod patterns;
 mod pools;
 mod record;

@@ -9,7 +9,7 @@ use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
-use super::{Connection, Console, counters, floors, patterns};
+use super::{Connection, Console, counters, floors, pattern_list};
 use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs, SettingsArgs};
 
 const PATH: &str = "/api/v1/namespaces";
@@ -165,7 +165,7 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
     if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
         let current = match client.json(&Call::get(path.clone())).await {
             Err(error) if error.status() == Some(404) => {
-                patterns::matching(&args.namespace.name, client).await?.ok_or(error)?
+                pattern_list::matching(&args.namespace.name, client).await?.ok_or(error)?
             }
             current => current?,
         };

@@ -5,27 +5,19 @@ mod preview;
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use stint_idgen::allocator::NamespaceName;
 
 use super::http::{ApiClient, BRIEF, Call};
 use super::namespaces::{text, with_settings, without_nulls};
+use super::pattern_list::{PATH, list};
 use super::record::Record;
 use super::table::{Align, Table};
 use super::{Connection, Console, floors};
 use crate::args::{PatternsCommand, SetPatternArgs};
 
-const PATH: &str = "/api/v1/patterns";
-
 /// The most namespaces that one request can resume.
 const PER_REQUEST: usize = 100;
-
-#[derive(Debug, Deserialize)]
-struct Patterns<T> {
-    patterns: Vec<T>,
-}
 
 pub(super) async fn run(
     command: &PatternsCommand,
@@ -57,16 +49,6 @@ pub(super) async fn run(
         console.note(format_args!("`{pattern}` is paused: see \"Resume a pattern\" in docs/running/backup.md"));
     }
     if command.output().json { console.print_lines(&patterns) } else { console.print_lines(table(&patterns).lines()) }
-}
-
-async fn list<T: DeserializeOwned>(client: &ApiClient) -> anyhow::Result<Vec<T>> {
-    Ok(client.json::<Patterns<T>>(&Call::get(PATH)).await?.patterns)
-}
-
-/// The pattern that matches this name.
-pub(super) async fn matching(name: &NamespaceName, client: &ApiClient) -> anyhow::Result<Option<Record>> {
-    let matches = |pattern: &Record| name.as_str().starts_with(text(pattern, "pattern").trim_end_matches('*'));
-    Ok(list(client).await?.into_iter().find(matches))
 }
 
 async fn set(

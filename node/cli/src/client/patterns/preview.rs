@@ -12,7 +12,7 @@ use super::highest_ids::HighestIds;
 use crate::args::SetPatternArgs;
 use crate::client::http::ApiClient;
 use crate::client::table::{Align, Table};
-use crate::client::{Console, namespaces};
+use crate::client::{Console, namespaces, pattern_list};
 
 #[derive(Debug, Deserialize)]
 struct Pattern {
@@ -75,7 +75,7 @@ pub(super) async fn check(
 }
 
 async fn read_tenants(args: &SetPatternArgs, client: &ApiClient) -> anyhow::Result<Tenants> {
-    let pattern = super::list::<Pattern>(client).await?.into_iter().find(|it| it.name == args.pattern);
+    let pattern = pattern_list::list::<Pattern>(client).await?.into_iter().find(|it| it.name == args.pattern);
     let pattern =
         pattern.with_context(|| format!("there is no pattern `{}`; see `stint patterns list`", args.pattern))?;
     let prefix = args.pattern.trim_end_matches('*');
