@@ -37,7 +37,7 @@ pub use self::hand_over::HandOverRefusal;
 pub use self::history::LinkHistory;
 pub(crate) use self::update_row::UpdatedRow;
 pub use self::update_row::{RowMode, Update, UpdateDetails};
-use super::audit::AuditLog;
+use super::audit::{AuditLog, ChangeError};
 use super::create::{CreateError, CreateLinks};
 use super::edits::Edits;
 use super::long_reads::LongReads;
@@ -108,6 +108,12 @@ pub enum LinkError {
     Store(#[from] StoreError),
     #[error("the change could not be stored")]
     Edit(#[from] BatchError),
+}
+
+impl ChangeError for LinkError {
+    fn may_have_succeeded(&self) -> bool {
+        matches!(self, Self::Store(error) | Self::Edit(BatchError::Store(error)) if error.may_have_succeeded())
+    }
 }
 
 /// A request to change a link.

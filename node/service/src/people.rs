@@ -30,7 +30,7 @@ use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 
 use self::tries::PasswordTries;
-use super::audit::AuditLog;
+use super::audit::{AuditLog, ChangeError};
 use super::keys::IdentifyCallers;
 use super::known_people::KnownPeople;
 use super::passwords::Passwords;
@@ -151,6 +151,12 @@ pub enum PeopleError {
     /// The store didn't respond.
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+impl ChangeError for PeopleError {
+    fn may_have_succeeded(&self) -> bool {
+        matches!(self, Self::Store(error) if error.may_have_succeeded())
+    }
 }
 
 impl ManagePeople {

@@ -9,7 +9,7 @@ use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::id_source::{IdError, submit};
 
-use super::audit::AuditLog;
+use super::audit::{AuditLog, ChangeError};
 use super::settings::SettingWriter;
 
 /// Why a pool can't be created, changed or shown.
@@ -30,6 +30,12 @@ pub enum PoolError {
     /// The allocators refused, or didn't respond.
     #[error(transparent)]
     Source(#[from] IdError),
+}
+
+impl ChangeError for PoolError {
+    fn may_have_succeeded(&self) -> bool {
+        matches!(self, Self::Source(error) if error.may_have_succeeded())
+    }
 }
 
 /// A pool of worker IDs.

@@ -1,13 +1,10 @@
-//! Which errors leave it unknown whether a change took effect.
+//! Which errors leave it unknown whether a change took effect. A use case that writes to the audit log implements
+//! [`ChangeError`] next to its own error type.
 
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::IdError;
 use stint_model::ports::link_store::StoreError;
-use stint_tasks::batch::BatchError;
 
-use crate::links::LinkError;
-use crate::people::PeopleError;
-use crate::pools::PoolError;
 use crate::short_domains::DomainError;
 
 /// The error of a change that the audit log records.
@@ -31,18 +28,6 @@ impl ChangeError for StoreError {
     }
 }
 
-impl ChangeError for LinkError {
-    fn may_have_succeeded(&self) -> bool {
-        matches!(self, Self::Store(error) | Self::Edit(BatchError::Store(error)) if error.may_have_succeeded())
-    }
-}
-
-impl ChangeError for PeopleError {
-    fn may_have_succeeded(&self) -> bool {
-        matches!(self, Self::Store(error) if error.may_have_succeeded())
-    }
-}
-
 impl ChangeError for DomainError {
     fn may_have_succeeded(&self) -> bool {
         matches!(self, Self::Store(error) if error.may_have_succeeded())
@@ -52,12 +37,6 @@ impl ChangeError for DomainError {
 impl ChangeError for IdError {
     fn may_have_succeeded(&self) -> bool {
         matches!(self, Self::Allocator(CoordinationError::OutcomeUnknown { .. }))
-    }
-}
-
-impl ChangeError for PoolError {
-    fn may_have_succeeded(&self) -> bool {
-        matches!(self, Self::Source(error) if error.may_have_succeeded())
     }
 }
 
