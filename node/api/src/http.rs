@@ -3,9 +3,9 @@
 //! Imports go one way: the server and the router use the API (`routes`), which uses `html`. All other modules are below
 //! these. The pages for people are a crate of their own, whose routes the router is given.
 
-pub mod account;
 pub mod brand;
 pub mod capacity;
+mod context;
 pub mod cursor;
 pub mod error;
 pub mod extract;
@@ -32,6 +32,7 @@ pub mod visitor_limits;
 mod visitors;
 pub mod wire;
 
+pub use context::account;
 pub use manual::Manual;
 pub use router::{document, ids_only_router, router};
 pub use shortcut::Routes;

@@ -26,7 +26,7 @@ use stint_service::limits::Allowance;
 pub use self::body::{JsonBody, content_type, read_body, read_json, read_upload, wrong_content_type};
 pub use self::json::{parse_fields, parse_object, parse_posted};
 pub(super) use self::on_domain::OnDomain;
-use super::account;
+use super::context::{self, log_fields};
 use super::error::{Problem, ProblemKind};
 use super::limits::Sender;
 use super::sessions::{Ticket, is_from_own_page};
@@ -180,9 +180,9 @@ impl FromRequestParts<Arc<IdApi>> for AuthenticatedForIds {
             return <Authenticated as FromRequestParts<_>>::from_request_parts(parts, api).await.map(Self);
         };
         let credential = Credential::key(key);
-        let found = account::look_up(api.callers.has_seen(&credential), api.callers.identify_for_ids(key)).await?;
+        let found = log_fields::look_up(api.callers.has_seen(&credential), api.callers.identify_for_ids(key)).await?;
         let identity = found.ok_or_else(|| reject(api, key))?;
-        account::identify(Arc::clone(&identity));
+        context::identify(Arc::clone(&identity));
         Ok(Self(Authenticated { identity, credential }))
     }
 }
@@ -194,7 +194,7 @@ pub fn unknown_key() -> Problem {
 
 /// The same, for the key of the current request, which the log then names.
 fn reject(api: &IdApi, key: ApiKeyHash) -> Problem {
-    account::reject_key(api.callers.former_sender(key));
+    log_fields::reject_key(api.callers.former_sender(key));
     unknown_key()
 }
 
@@ -211,10 +211,10 @@ pub(super) async fn find_session(parts: &Parts, api: &IdApi) -> Result<Option<(C
 
 /// Finds the caller with this credential. `None` if it doesn't work.
 async fn identify(parts: &Parts, api: &IdApi, credential: &Credential) -> Result<Option<Checked>, Problem> {
-    let found = account::look_up(api.callers.has_seen(credential), api.callers.check(credential)).await?;
+    let found = log_fields::look_up(api.callers.has_seen(credential), api.callers.check(credential)).await?;
     let Some(checked) = found else { return Ok(None) };
     let identity = &checked.identity;
-    account::identify(Arc::clone(identity));
+    context::identify(Arc::clone(identity));
     if let Some(Sender(sender)) = parts.extensions.get::<Sender>()
         && is_about_one_link(parts)
         && !identity.caller.scopes.allow(Scope::Admin)

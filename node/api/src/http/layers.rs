@@ -23,6 +23,7 @@ use stint_telemetry::traces::RequestSpan;
 
 use self::outcome::Running;
 use super::account;
+use super::context;
 use super::error::{PROBLEM_JSON, Problem, ProblemKind, ShownProblem, Wording};
 use super::hosts;
 use super::html::message;
@@ -79,7 +80,7 @@ pub(super) struct Exchange<'a> {
     started: Duration,
     id: HeaderValue,
     span: RequestSpan,
-    /// See [`account::note_new_link`].
+    /// See [`context::log_fields::note_new_link`].
     creates_link: bool,
 }
 
@@ -204,7 +205,7 @@ impl<'a> Layers<'a> {
         let limit = time_limit(api, route);
         // Pinned here, because each wrapping future would otherwise reserve space for the handler's future.
         let handler = pin!(handler);
-        let handler = pin!(account::open(self.stranger, self.exchange.started, tokio::time::timeout(limit, handler)));
+        let handler = pin!(context::open(self.stranger, self.exchange.started, tokio::time::timeout(limit, handler)));
         let (answered, closed) = Running::new(&mut self.exchange, handler).finish().await;
         let has_timed_out = answered.is_err();
         let mut response = answered.unwrap_or_else(|_| timed_out(limit).into_response());

@@ -25,7 +25,7 @@ use super::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route}
 use super::routes::compat::yourls;
 use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
-use super::{account, hosts};
+use super::{context, hosts};
 
 /// Everything that a port answers.
 #[derive(Clone, Debug)]
@@ -154,7 +154,7 @@ impl ForIds {
         let headers = std::mem::take(request.headers_mut());
         let body = request.into_body();
         Box::pin(layers.around(async move {
-            account::identify(sender.shared());
+            context::identify(sender.shared());
             let answer = match next_of {
                 Some(namespace) => ids::next::answer(api, &sender, &namespace, headers).await,
                 None => match read_json(api, &Method::POST, &headers, Body::new(body)).await {

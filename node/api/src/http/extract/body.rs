@@ -11,7 +11,8 @@ use serde::de::DeserializeOwned;
 use stint_tasks::shares::Busy;
 
 use super::json::{parse_object, parse_posted};
-use crate::http::account::{charge_body, set_waiting_since, weight};
+use crate::http::account::{charge_body, weight};
+use crate::http::context::log_fields::set_waiting_since;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
 

@@ -14,20 +14,21 @@ use stint_telemetry::metrics::Port;
 use tokio::task::futures::TaskLocalFuture;
 
 use super::{BULK, Exchange, FOLLOW};
-use crate::http::account::{self, Account, Closed, Unconfirmed};
+use crate::http::context::log_fields::Unconfirmed;
+use crate::http::context::{self, Closed, RequestContext};
 use crate::http::time_limits::takes_long;
 use crate::problem::{Key, Problem, ProblemKind, Refused, SLOW, Wait, WaitEnd};
 
 /// A handler that is running. hyper drops it if the caller closes the connection.
 pub(super) struct Running<'a, 'api, F: Future> {
     exchange: &'a mut Exchange<'api>,
-    handler: Pin<&'a mut TaskLocalFuture<Account, F>>,
+    handler: Pin<&'a mut TaskLocalFuture<RequestContext, F>>,
 }
 
 impl<'a, 'api, F: Future> Running<'a, 'api, F> {
     pub(super) const fn new(
         exchange: &'a mut Exchange<'api>,
-        handler: Pin<&'a mut TaskLocalFuture<Account, F>>,
+        handler: Pin<&'a mut TaskLocalFuture<RequestContext, F>>,
     ) -> Self {
         Self { exchange, handler }
     }
@@ -37,11 +38,11 @@ impl<'a, 'api, F: Future> Running<'a, 'api, F> {
             Some(trace) => trace.clone().scope(self.handler.as_mut()).await,
             None => self.handler.as_mut().await,
         };
-        (output, self.close().expect("only `drop` closes the account too"))
+        (output, self.close().expect("only `drop` closes the context too"))
     }
 
     fn close(&mut self) -> Option<Closed> {
-        let closed = account::close(self.handler.as_mut())?;
+        let closed = context::close(self.handler.as_mut())?;
         self.exchange.creates_link = closed.creates_link;
         Some(closed)
     }
@@ -49,8 +50,8 @@ impl<'a, 'api, F: Future> Running<'a, 'api, F> {
 
 impl<F: Future> Drop for Running<'_, '_, F> {
     fn drop(&mut self) {
-        if let Some(account) = self.close() {
-            self.exchange.note_hang_up(&account);
+        if let Some(closed) = self.close() {
+            self.exchange.note_hang_up(&closed);
         }
     }
 }

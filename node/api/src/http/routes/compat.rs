@@ -25,7 +25,7 @@ use stint_service::keys::tokens::{Bearer, TokenError};
 use stint_service::limits::Allowance;
 use stint_service::links::LinkError;
 
-use crate::http::account;
+use crate::http::context::{self, log_fields};
 use crate::http::error::{Problem, ProblemKind, Wording};
 use crate::http::find_link;
 use crate::http::limits::{Sender, add_allowance_headers};
@@ -43,12 +43,12 @@ async fn accept(
     text: &str,
     lookup: impl Future<Output = Result<Bearer, TokenError>>,
 ) -> Result<Bearer, Problem> {
-    let found = account::look_up(api.tokens.has_seen(text), lookup).await;
+    let found = log_fields::look_up(api.tokens.has_seen(text), lookup).await;
     if matches!(found, Err(TokenError::Unknown)) {
-        account::reject_key(None);
+        log_fields::reject_key(None);
     }
     let bearer = found?;
-    account::identify(bearer.sender());
+    context::identify(bearer.sender());
     Ok(bearer)
 }
 

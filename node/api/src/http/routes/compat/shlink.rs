@@ -27,7 +27,7 @@ use url::form_urlencoded;
 use self::errors::Asked;
 use self::wire::{Given, short_url};
 use super::{accept, admit_guess, clicks, find, finish, take_one, unique_name, with_allowance};
-use crate::http::account;
+use crate::http::context::log_fields;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{Name, presented_key};
 use crate::http::new_links;
@@ -65,7 +65,7 @@ async fn left_out() -> Response {
 }
 
 async fn create(State(api): State<Arc<Api>>, request: Request) -> Response {
-    account::note_new_link();
+    log_fields::note_new_link();
     let ((request, body), mut asked) = (request.into_parts(), Asked::default());
     let outcome = async {
         let bearer = authenticate(&api, &request).await?;
@@ -117,7 +117,7 @@ async fn find_existing(api: &Api, reader: &Permit<ReadLinks>, given: &Given) -> 
 
 /// The single-step create, for programs that can only open a URL.
 async fn shorten(State(api): State<Arc<Api>>, request: Request) -> Response {
-    account::note_new_link();
+    log_fields::note_new_link();
     let request = request.into_parts().0;
     let query = query(&request);
     let outcome = async {

@@ -24,7 +24,7 @@ use stint_service::keys::tokens::{Bearer, TimedSignature};
 use self::output::{Fields, Format, Output};
 use self::params::Params;
 use super::{accept, admit, clicks, find, finish, fit_title, is_not_found, take_one, with_allowance};
-use crate::http::account;
+use crate::http::context::log_fields;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_object, read_body};
 use crate::http::hosts;
@@ -79,7 +79,7 @@ async fn visit(api: Arc<Api>, request: Parts, body: Result<Bytes, Problem>) -> R
 
 async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> Result<Response, Problem> {
     if params.get("action") == "shorturl" {
-        account::note_new_link();
+        log_fields::note_new_link();
     }
     let bearer = authenticate(api, request, params).await?;
     let (called, called_names) = called_domain(api, request);

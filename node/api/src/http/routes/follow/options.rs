@@ -11,6 +11,7 @@ use stint_model::domain::timestamp::UnixMs;
 
 use super::{CONTINUE, CONTINUE_FROM, is_confirmed, peer};
 use crate::http::account;
+use crate::http::context::log_fields;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
 use crate::http::visitors::{agent, is_scan_marker, named_country, origin};
@@ -31,7 +32,7 @@ pub(super) async fn check_password(
         return Ok(());
     };
     if let Some(password) = given.and_then(|given| given.parse().ok()) {
-        account::set_waiting_since(None);
+        log_fields::set_waiting_since(None);
         let _permit = api.capacity.password_checks.try_take(account::party(), 1)?;
         if api.passwords.check(account::party(), password, hash).await? {
             return Ok(());

@@ -12,7 +12,7 @@ use stint_service::create::Author;
 use stint_service::creator::Creator;
 use utoipa::IntoParams;
 
-use crate::http::account;
+use crate::http::context::{self, log_fields};
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Query, presented_key, unknown_key};
@@ -59,14 +59,14 @@ pub(crate) async fn shorten(
     headers: HeaderMap,
     Query(params): Query<ShortenParams>,
 ) -> Result<Response, Problem> {
-    account::note_new_link();
+    log_fields::note_new_link();
     // Neither a session nor `auth.anonymous_create` is enough, because any site can make a browser send a GET.
     let missing = || Problem::new(ProblemKind::Unauthorized, "add &key=KEY, with a key for the scope `links:shorten`");
     let key = ApiKeyHash::of(params.key.as_deref().or(presented_key(&headers)?).ok_or_else(missing)?);
     let credential = Credential::key(key);
-    let found = account::look_up(api.callers.has_seen(&credential), api.callers.identify(key)).await?;
+    let found = log_fields::look_up(api.callers.has_seen(&credential), api.callers.identify(key)).await?;
     let sender = found.ok_or_else(unknown_key)?;
-    account::identify(Arc::clone(&sender));
+    context::identify(Arc::clone(&sender));
     if params.key.is_some() && sender.caller.scopes != Scopes::only(Scope::LinksShorten) {
         let detail = "a key in a URL may have only the scope `links:shorten`; create such a key, and rotate this one";
         return Err(Problem::new(ProblemKind::Forbidden, detail));
