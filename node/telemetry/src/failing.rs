@@ -49,6 +49,15 @@ pub struct Work<'a> {
     pub name: &'a str,
 }
 
+/// How an attempt has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureKind {
+    /// It ended with an error.
+    Error,
+    /// Its caller gave up waiting for the answer.
+    Abandoned,
+}
+
 /// Work that keeps failing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failing {
@@ -60,6 +69,7 @@ pub struct Failing {
     pub attempts: u64,
     /// The latest error message. It can name hosts and tables, so only operators may see it.
     pub last_error: String,
+    pub last_kind: FailureKind,
 }
 
 /// The recent failures of one node. Clones share them.
@@ -85,6 +95,7 @@ struct Series {
     successes_between: u64,
     successes_since: u64,
     last_error: String,
+    last_kind: FailureKind,
 }
 
 /// Records the successes and failures of one background task.
@@ -102,7 +113,16 @@ impl FailureTracker {
         TaskMonitor { tracker: self.clone(), job, failures: Counter::noop() }
     }
 
-    pub fn failed(&self, work: Work<'_>, mut error: String) {
+    pub fn failed(&self, work: Work<'_>, error: String) {
+        self.note_failure(work, FailureKind::Error, error);
+    }
+
+    /// Records a request whose caller gave up. That counts as a failure, although the request had no error.
+    pub fn abandoned(&self, work: Work<'_>, message: String) {
+        self.note_failure(work, FailureKind::Abandoned, message);
+    }
+
+    fn note_failure(&self, work: Work<'_>, kind: FailureKind, mut error: String) {
         error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
         self.update(work.purpose, |all| match all.iter_mut().find(|series| series.is_of(work)) {
             Some(series) => {
@@ -110,8 +130,9 @@ impl FailureTracker {
                 series.failures += 1;
                 series.successes_between += std::mem::take(&mut series.successes_since);
                 series.last_error = error;
+                series.last_kind = kind;
             }
-            None => all.push(Series::begin(work, error)),
+            None => all.push(Series::begin(work, kind, error)),
         });
     }
 
@@ -139,7 +160,7 @@ impl FailureTracker {
 }
 
 impl Series {
-    fn begin(Work { purpose, method, name }: Work<'_>, last_error: String) -> Self {
+    fn begin(Work { purpose, method, name }: Work<'_>, last_kind: FailureKind, last_error: String) -> Self {
         let now = Instant::now();
         let name = name.to_owned();
         Self {
@@ -152,6 +173,7 @@ impl Series {
             successes_between: 0,
             successes_since: 0,
             last_error,
+            last_kind,
         }
     }
 
@@ -173,6 +195,7 @@ impl Series {
             failures: self.failures,
             attempts: self.failures + self.successes_between + self.successes_since,
             last_error: self.last_error.clone(),
+            last_kind: self.last_kind,
         })
     }
 }

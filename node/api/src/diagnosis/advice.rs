@@ -7,7 +7,7 @@ use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::{Cause, WriteBlocker};
 use stint_model::ports::coordination::Condition;
 use stint_service::cluster::{Bound, Finding};
-use stint_telemetry::failing::Failing;
+use stint_telemetry::failing::{Failing, FailureKind};
 use utoipa::ToSchema;
 
 use crate::http::html::format::{sentence, span};
@@ -331,16 +331,17 @@ impl Advice {
     /// Advice for failing requests or tasks. Errors with a known cause get a specific action, all others a general
     /// action.
     fn about_failing(kind: &'static str, fact: String, all: &[Failing]) -> Self {
-        const CURES: [(&str, &str); 4] = [
-            (
-                "callers gave up",
-                "Search the logs of this node and the allocators for slow statements, disks and stalls.",
-            ),
+        // These words are Postgres's own. Only the text of its errors gets here.
+        const CURES: [(&str, &str); 3] = [
             ("permission denied", "Grant what is missing. `stint doctor` without --server prints the statement."),
             ("lock timeout", "Look for locks and long transactions in pg_stat_activity."),
             ("no equivalent in encoding", "Dump the database, and restore it into one with the encoding UTF8."),
         ];
         let error = all.first().map_or("", |failing| &failing.last_error);
+        if all.first().is_some_and(|failing| failing.last_kind == FailureKind::Abandoned) {
+            let cure = "Search the logs of this node and the allocators for slow statements, disks and stalls.";
+            return Self::new(kind, DOCTOR, fact, cure).because(error);
+        }
         let known = CURES.into_iter().find(|(words, _)| error.contains(words));
         let cure = known.map_or("Repair what the error names. The node’s log has more.", |(_, cure)| cure);
         Self::new(kind, DOCTOR, fact, cure).because(error)

@@ -57,7 +57,7 @@ impl Waits {
             self.abandoned.count(port, work.purpose);
             // People often leave a slow report or search, which is no outage.
             if work.purpose != Purpose::OtherRequests {
-                self.tracker.failed(work, "callers gave up, after waiting for over a second".to_owned());
+                self.tracker.abandoned(work, "callers gave up, after waiting for over a second".to_owned());
             }
         }
         let (method, route, elapsed_ms) = (work.method, work.name, milliseconds(elapsed));
