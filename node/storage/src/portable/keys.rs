@@ -60,12 +60,12 @@ fn hash(stored: Vec<u8>) -> Result<ApiKeyHash, StoreError> {
 
 #[async_trait]
 impl<S: Statements> KeyStore for Portable<S> {
-    /// While the primary is down, this reads a replica. So a key that was revoked seconds before the outage may still
-    /// work.
     fn check_is_current(&self) -> Result<(), StoreError> {
         self.0.check_is_current()
     }
 
+    /// While the primary is down, this reads a replica. So a key that was revoked seconds before the outage may still
+    /// work.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1");
         self.0.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
