@@ -39,7 +39,10 @@ pub(crate) fn fresh_chunks(chunks: &[ClickChunk], mut fresh: Spans) -> impl Iter
 /// Clears the bit of a chunk, and returns whether it was set.
 fn take(spans: &mut Spans, id: ChunkId) -> bool {
     let (span, bit) = row_and_bit(id);
-    spans.get_mut(&span).is_some_and(|bits| std::mem::replace(bits, *bits & !bit) & bit != 0)
+    let Some(bits) = spans.get_mut(&span) else { return false };
+    let was_set = *bits & bit != 0;
+    *bits &= !bit;
+    was_set
 }
 
 #[cfg(test)]

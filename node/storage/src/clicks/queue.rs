@@ -1,4 +1,9 @@
-//! The rows of `click_queue`, and the statements about them that both databases understand.
+//! Turns chunks of clicks into rows of `click_queue`, and holds the statements about them that both databases
+//! understand.
+//!
+//! Nodes deliver their clicks in *chunks*. This module adds them up, and divides them into *batches*. A batch is one
+//! row, with counts for one owner and for one *partition*, which is a fixed sixteenth of that owner's links. Counting
+//! all batches of a partition together writes each of its links once, however many nodes have delivered clicks for it.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -31,12 +36,15 @@ pub(crate) const BATCHES: &str = "
         SELECT id, owner_id, part, cost, row_number() OVER (PARTITION BY owner_id ORDER BY id) AS place
         FROM click_queue WHERE id >= $2
     ) AS placed WHERE place <= $1";
+/// Deletes each owner's newest batches, from the one at which their running total of `cost` exceeds `$1`.
 pub(crate) const DROP_EXCESS: &str = "
     DELETE FROM click_queue WHERE id IN (
         SELECT id FROM (SELECT id, sum(cost) OVER (PARTITION BY owner_id ORDER BY id) AS used
                         FROM click_queue WHERE id > 0 AND part >= 0) AS running
         WHERE used > $1 LIMIT 50000
     ) RETURNING clicks";
+/// Records the newest batch at the time when the statistics of link `$1` are reset. The link's clicks in batches up to
+/// that one are discarded when they are counted. Otherwise, clicks from before the reset would appear after it.
 pub(crate) const NOTE_RESET: &str = "
     INSERT INTO click_resets (key, last_batch) SELECT $1, id FROM click_queue WHERE id = (SELECT max(id) FROM click_queue)
     ON CONFLICT (key) DO UPDATE SET last_batch = excluded.last_batch";
@@ -77,11 +85,14 @@ pub(crate) fn new_batches<'a>(chunks: impl Iterator<Item = &'a ClickChunk>) -> V
     batches
 }
 
+/// Takes counts from `waiting` until the batch is full.
 fn fill_batch(owner: Option<OwnerId>, partition: i32, waiting: &mut impl Iterator<Item = Count>) -> NewBatch {
     let (mut counts, mut groups, mut cost) = (Vec::new(), HashSet::new(), 0);
     while cost < FULL_BATCH
         && let Some(count) = waiting.next()
     {
+        // A count is added to its link's rows, and to those of the link's groups, such as its owner. Many links share a
+        // group, whose rows are written once. So only the first count of each group pays for them.
         let new_groups = count.groups.subjects().filter(|group| groups.insert(*group)).count();
         cost += count.cost() * (1 + new_groups);
         counts.push(count);

@@ -1,7 +1,12 @@
-//! Looks up links and aliases. Concurrent lookups on one server share a statement.
+//! Looks up links and aliases for redirects that no cache can answer.
 //!
-//! Each server has its own queue, so a server that hangs delays only the lookups that were sent to it. A replica's
-//! statement also reads its timeline record, because its connection can lead to another server than the health check's.
+//! A lookup joins the queue of one server. That queue's worker sends all waiting lookups as one statement, and hands
+//! each caller its row. Each server has its own queue, so a server that hangs delays only the lookups that were sent to
+//! it. The caller decides whether to ask the replicas or the primary.
+//!
+//! While there is a primary, no answer comes from a replica that has another timeline record. Health checks alone can't
+//! ensure this, because a lookup's connection can lead to another server than the health check's. So a replica's
+//! statement also reads the record.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -32,7 +37,8 @@ const FIND_ALIASES: &str = "SELECT alias, key FROM aliases WHERE alias = ANY($1)
 static FIND_LINKS_WITH_RECORD: Statement = Statement::new(|| with_record(&FIND_LINKS));
 static FIND_ALIASES_WITH_RECORD: Statement = Statement::new(|| with_record(FIND_ALIASES));
 
-/// Adds the timeline record to each row of a lookup. Without a match, there is one row whose other columns are null.
+/// Adds the timeline record to each row of a lookup. In one statement, both come from the same server and snapshot.
+/// Without a match, the left join still returns the record, in one row whose other columns are null.
 fn with_record(lookup: &str) -> String {
     format!("SELECT found.*, ({READ_RECORD}) AS record FROM (SELECT) AS one LEFT JOIN ({lookup}) AS found ON true")
 }
@@ -93,6 +99,9 @@ impl<K: LookupKey> Lookups<K> {
     }
 
     /// Asks the first replica, and the next one too if the first fails or is slow.
+    ///
+    /// Health checks notice a replica that hangs only after seconds, and its redirects would wait for that long. A slow
+    /// replica isn't given up, because it may still answer first. The future is boxed because it is recursive.
     fn ask_in_turn<'a>(
         &'a self,
         wanted: &'a K,
@@ -100,7 +109,10 @@ impl<K: LookupKey> Lookups<K> {
         deadline: Instant,
     ) -> BoxFuture<'a, Option<ReplicaAnswer<K::Row>>> {
         let asking = async move {
-            let (first, others) = replicas.split_first().filter(|_| Instant::now() < deadline)?;
+            let (first, others) = replicas.split_first()?;
+            if Instant::now() >= deadline {
+                return None;
+            }
             let next = async { self.ask_in_turn(wanted, others, deadline).await };
             hedge(self.ask(wanted, first, deadline), NEXT_SERVER_AFTER, next).await.ok()
         };
@@ -124,6 +136,7 @@ impl<K: LookupKey> Lookups<K> {
 
 /// One result for each of `wanted`, in the same order.
 fn in_order<K: LookupKey>(wanted: &[K], rows: &[PgRow]) -> sqlx::Result<Vec<Option<K::Row>>> {
+    // Skips the row of nulls that only carries the timeline record.
     let has_match = |row: &&PgRow| !matches!(row.try_get::<Option<i64>, _>("key"), Ok(None));
     let found: HashMap<K, K::Row> = rows.iter().filter(has_match).map(K::decode).collect::<sqlx::Result<_>>()?;
     Ok(wanted.iter().map(|key| found.get(key).cloned()).collect())
@@ -136,19 +149,26 @@ async fn read_primary<K: LookupKey>(servers: Arc<Servers>, wanted: Vec<K>) -> Re
     servers.read(K::OPERATION, find).await
 }
 
+/// Runs one batch of lookups on the replica at `index`, and marks the rows that are of another timeline.
 async fn read_replica<K: LookupKey>(
     servers: Arc<Servers>,
     index: usize,
     wanted: Vec<K>,
 ) -> Result<Vec<ReplicaAnswer<K::Row>>, StoreError> {
     let fetch = || Box::pin(fetch_from_replica(&servers, index, &wanted));
-    let rows = if servers.replica_time_limit() > NEXT_SERVER_AFTER {
-        // There is no primary to ask instead, and one silent connection would hold up the whole queue for long.
+    let is_last_resort = servers.replica_time_limit() > NEXT_SERVER_AFTER;
+    let rows = if is_last_resort {
+        // There is no primary to ask instead, so the statement has a long time limit. The queue runs one batch at a
+        // time, and a connection that a firewall has dropped would hold up all its lookups for that long. So a slow
+        // statement is sent again on a second connection.
         hedge(fetch(), NEXT_SERVER_AFTER, async { fetch().await.ok() }).await
     } else {
         fetch().await
     };
     let rows = rows.map_err(failed(K::OPERATION))?;
+    // The replica may have commits that a failover has lost. No change record mentions those, so a cache would keep
+    // such a link. With a primary, the whole batch therefore fails, and the callers ask another server. Without one,
+    // the rows are better than no answer, but they are marked, so that the caches can treat them differently.
     let record = rows.first().and_then(|row| row.try_get("record").ok());
     let is_own = servers
         .judge_answer(index, record)
@@ -161,14 +181,19 @@ async fn read_replica<K: LookupKey>(
     Ok(in_order(&wanted, &rows).map_err(failed(K::OPERATION))?.into_iter().map(answer).collect())
 }
 
-/// The short time limit applies only to the statement. Connecting goes on even if the callers have given up, so that
-/// later lookups have a connection.
+/// Runs the statement on a replica, and repeats it if the connection turns out to be dead.
+///
+/// The short time limit applies only to the statement. Connecting to a distant replica can take longer than any caller
+/// waits, so with a limit on it the pool would never get a connection. It goes on even if the callers have given up.
 async fn fetch_from_replica<K: LookupKey>(servers: &Servers, index: usize, wanted: &[K]) -> sqlx::Result<Vec<PgRow>> {
     let began = Instant::now();
     loop {
+        // The replica may have left the rotation, or got a new pool, since the lookups were queued.
         let replica = servers.replica_at(index).ok_or(sqlx::Error::PoolClosed)?;
         let mut connection = replica.pool.acquire().await?;
-        match within(servers.replica_time_limit(), K::fetch(&mut connection, wanted, !replica.hides_record)).await {
+        // While the table `settings` is locked, reading the record would make the lookup wait for that lock.
+        let reads_record = !replica.hides_record;
+        match within(servers.replica_time_limit(), K::fetch(&mut connection, wanted, reads_record)).await {
             // While the primary is down, one dead connection would otherwise fail a whole batch of redirects.
             Err(error) if is_broken(&error) && began.elapsed() < NEXT_SERVER_AFTER => {}
             rows => return rows,

@@ -1,4 +1,7 @@
-//! Counts the visits of links with a limit, many in one statement.
+//! Counts the visits of links that have a limit (`max_visits`).
+//!
+//! One statement handles a batch of visits. It locks the row of each link, and grants as many visits as the link has
+//! left. So no link exceeds its limit, however many nodes count its visits.
 //!
 //! Nodes wait for each other's locks, so that each gets its turn at a popular link. But a link that stays locked must not
 //! hold up the others of its batch. So the wait is short, and after a timeout, batches with such a link skip whatever is
@@ -17,7 +20,8 @@ use super::PgStore;
 use super::connection::code;
 
 /// Locks the links in the order of their keys, then adds the requested visits to each, up to its `max_visits`. After
-/// waiting for a lock, both CTEs see the latest version of the row.
+/// waiting for a lock, both CTEs see the latest version of the row. Without the fixed order, two nodes whose batches
+/// share two links could each lock one of them, and wait for the other.
 macro_rules! count {
     ($condition:literal, $locking:literal, $result:literal) => {
         concat!(
@@ -37,10 +41,11 @@ macro_rules! count {
     };
 }
 
+/// Waits up to 250 ms for each lock. The statement sets this limit itself, which saves a transaction's round trips.
 /// Postgres evaluates the subquery before it reads a row, and the setting lasts until the statement's commit.
 const COUNT: &str =
     count!("AND (SELECT set_config('lock_timeout', '250ms', true)) IS NOT NULL", "", "SELECT key, granted FROM held");
-/// `granted` is null for a link that was skipped.
+/// Skips the links that are locked. Their `granted` is null.
 const COUNT_UNLOCKED: &str = count!(
     "",
     "SKIP LOCKED",
@@ -79,6 +84,7 @@ impl LockedLinks {
 }
 
 impl PgStore {
+    /// Counts one visit for each of `keys`, which may repeat, and returns the outcomes in the same order.
     pub(super) async fn count_batch(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError> {
         if keys.is_empty() {
             return Ok(Vec::new());
@@ -94,6 +100,8 @@ impl PgStore {
             let mut timed_out = None;
             if !self.locked_links.has_any(wanted) {
                 let began = Instant::now();
+                // A lock timeout (55P03) rolls back the whole statement, so nothing was counted, and the statement below
+                // can count the links that aren't locked.
                 match run(COUNT).await {
                     Err(error) if code(&error) == Some("55P03") && began.elapsed() < TABLE_IS_LOCKED_AFTER => {
                         timed_out = Some(Instant::now());
@@ -105,6 +113,7 @@ impl PgStore {
             self.locked_links.update(&granted, timed_out);
             Ok(granted)
         };
+        // If the connection breaks, the statement may have committed. Repeating it would use up each visit twice.
         let granted: Vec<(i64, Option<i64>)> = self.run_unrepeatable("count visits", count).await?;
         let mut left: BTreeMap<i64, Option<i64>> = granted.into_iter().collect();
         // If several requests want a visit of the same link, the earliest requests get the remaining visits.

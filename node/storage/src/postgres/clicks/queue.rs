@@ -1,5 +1,10 @@
-//! The queue of clicks in Postgres. Any number of nodes append to it at the same time. If two append the same chunk, the
-//! second waits until the first has committed.
+//! Keeps clicks in the Postgres table `click_queue` until they are added to the statistics.
+//!
+//! Any number of nodes append to the queue at the same time, and the node that holds the lease counts what is in it.
+//!
+//! A node that gets no answer delivers its chunk again, although the first attempt may have committed. So the
+//! transaction that appends a chunk also records its ID in `click_chunks`, and leaves out the chunks that are recorded
+//! already. If two transactions have the same chunk, the second waits for that row until the first has ended.
 
 use std::time::Duration;
 
@@ -44,6 +49,8 @@ impl ClickQueue for PgClickStore {
         let divide = |pool: PgPool| async move {
             let mut transaction = pool.begin().await?;
             let fresh = record_chunks(&mut transaction, &spans([whole, mark]), now).await?;
+            // If the whole chunk has arrived after all, `mark` must not stay recorded. A repeated call would conclude
+            // from it that the chunk was split, and its clicks would be queued a second time as subchunks.
             if was_added_whole(whole, mark, fresh) {
                 transaction.rollback().await.map(|()| false)
             } else {
@@ -58,6 +65,8 @@ impl ClickQueue for PgClickStore {
         let first = known.map_or(0, |start| start.batch);
         let find = |pool: PgPool| async move { sqlx::query_as(queue::BACKLOG).bind(first).fetch_optional(&pool).await };
         let found: Option<(i64, i64, i64)> = self.servers.read("look for queued clicks", find).await?;
+        // Only a scan of the whole queue moves the start. A shorter scan can't see a batch before the start, and if it
+        // renewed `found_at`, no scan would ever find that batch.
         if known.is_none()
             && let Some((oldest, ..)) = found
         {
@@ -127,6 +136,9 @@ async fn append(
 }
 
 /// Records chunk IDs in `click_chunks`, for deduplication. Returns the IDs that weren't recorded before.
+///
+/// `RETURNING` shows only the new row, in which old and new bits of `seen` look the same. So the statement also stores
+/// the bits that it has added, in `fresh`. All transactions lock the rows in the same order, so they can't deadlock.
 async fn record_chunks(transaction: &mut Transaction<'_, Postgres>, spans: &Spans, now: UnixMs) -> sqlx::Result<Spans> {
     let processes: Vec<String> = spans.keys().map(|(process, _)| format!("{process:032x}")).collect();
     let numbers: Vec<i64> = spans.keys().map(|(_, span)| *span).collect();

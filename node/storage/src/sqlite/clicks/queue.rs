@@ -1,4 +1,7 @@
-//! The queue of clicks in SQLite.
+//! Keeps clicks in the SQLite table `click_queue` until they are added to the statistics.
+//!
+//! The tables and the deduplication of chunks are those of `postgres/clicks/queue.rs`, which explains them. Here, one
+//! process has the file and one connection writes, so no lease or order of locks is needed.
 
 use std::time::Duration;
 
