@@ -4,6 +4,9 @@ use super::super::ServerOptions;
 use super::super::check::Progress;
 use super::*;
 
+mod cluster;
+mod properties;
+
 const LIMIT: Duration = Duration::from_secs(30);
 
 fn tracker() -> Tracker {
