@@ -1,8 +1,16 @@
-//! Seeds: the values with which programs begin a Redis counter, as in `SET invoice:7 500 NX`.
+//! Applies seeds: the values with which programs begin a Redis counter, as in `SET invoice:7 500 NX`.
 //!
-//! **Invariant: once a seed is confirmed, a pattern's namespace that had granted nothing issues only higher IDs.** So the
-//! floor is raised before the answer, and nothing but a draw of IDs makes a node reserve a block of such a namespace.
-//! Each step can be repeated, also by several nodes at once.
+//! A seed counts only for a pattern's plain namespace that has granted nothing yet. The node creates the namespace if
+//! needed, and raises its floor above the seed before it answers. Each step can be repeated, also by several nodes at
+//! once.
+//!
+//! A higher floor doesn't affect a block that a node already has, so a namespace with a block ignores seeds. Therefore
+//! merely looking such a namespace up, as `EXISTS` does, reserves no block. Only a draw of IDs does, or the warm-up of
+//! a namespace that is listed in `ids.warm`.
+//!
+//! **Invariant: once a seed is confirmed, a namespace that could take it grants only higher IDs.** Checking the
+//! namespace and raising its floor are separate calls. If a draw or a warm-up gets a block between them, that block's
+//! lower IDs are still issued. So clients must wait for the seed's answer before they increment.
 
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Refusal};
 use stint_model::ports::coordination::NamespaceReport;
@@ -38,8 +46,8 @@ impl RaftIds {
         if is_paused {
             return Err(IdError::Refused(Refusal::Paused(name.clone())));
         }
-        // Seeds bypass the quota and the allocators' rate limit, on which a restore relies. So the limit is for all seeds
-        // of a namespace together.
+        // Seeds bypass the quota and the allocators' rate limit, on which a restore relies. So the limit is for all
+        // seeds of a namespace together.
         let unseeded = match &found {
             Found::Pattern(pattern) => unseeded_floor(&spec, pattern),
             Found::Namespace(_) => unseeded_floor(&spec, &self.context.pattern_of(name).await?),
