@@ -14,8 +14,8 @@
 //! Redis and Postgres each have their own *lane* (range of link keys), and Snowflake keys lie outside all lanes. The
 //! database keeps a high-water *mark* for each lane, which reveals a source that has lost its data.
 //!
-//! Begin with `supply.rs`, which holds the reserved IDs and refills them. Then read `postgres_blocks.rs`, the simplest
-//! source of blocks, and `raft.rs`. `conformance.rs` has the tests that every source must pass.
+//! Begin with `supply.rs`, which has the buffer of reserved IDs and refills it. Then read `postgres_blocks.rs`, the
+//! simplest source of blocks, and `raft.rs`. `conformance.rs` has the tests that every source must pass.
 
 pub mod blocks;
 mod breaker;

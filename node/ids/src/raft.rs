@@ -1,8 +1,16 @@
-//! Issues IDs from the allocators.
+//! Issues link keys and the IDs of clients' namespaces from the allocators, the Raft group that grants them.
 //!
-//! Each namespace has a pool with the current block and the next one. A task refills the pool, so that drawing an ID
-//! needs neither waiting nor a lock. Blocks of `links` are recorded in the database before any of their IDs is issued.
-//! Ordered namespaces have no blocks: each draw asks the allocators.
+//! [`RaftIds`] looks a namespace up at its first use on this node (`first_use`), and keeps a [`NamespacePool`] for it.
+//! How a request gets its IDs then depends on the namespace:
+//!
+//! - A normal namespace has an [`IdBuffer`], which a [`Holder`] refills with blocks in the background. So a request
+//!   usually needs no call to the allocators.
+//! - An ordered namespace can't have blocks, because two nodes with a block each would issue IDs out of order. Each
+//!   request waits for the allocators, in a batch with other requests (`ordered`).
+//! - A request that is too large for a block or a batch sends its own command (`direct`).
+//!
+//! The namespace `links` has a buffer from the start. Each of its blocks is recorded in the database before any of its
+//! IDs is issued.
 
 mod cached_status;
 mod direct;
@@ -104,10 +112,12 @@ impl RaftIds {
             spawn,
             breaker: Breaker::default(),
         });
-        let links = context.fence.is_some().then(|| {
+        let links = if context.fence.is_some() {
             let holder = Holder::new(NamespaceName::links(), None, None, false, Arc::clone(&context));
-            start_buffer(NamespaceName::links(), holder, &context)
-        });
+            Some(start_buffer(NamespaceName::links(), holder, &context))
+        } else {
+            None
+        };
         Self { context, links, others: RwLock::default() }
     }
 
@@ -141,7 +151,7 @@ impl RaftIds {
         buffers.filter(|buffer| buffer.remaining() > 0).count()
     }
 
-    /// This node's buffer of IDs for a namespace. It is started at the first use.
+    /// This node's state for a namespace. The first use looks the namespace up, or creates it from its pattern.
     async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
         if let Some(pool) = self.others.read().get(namespace) {
             return Ok(Arc::clone(pool));
@@ -156,6 +166,8 @@ impl RaftIds {
         if !matches!(&error, IdError::Refused(refusal) if is_lost(refusal)) {
             return error;
         }
+        // Several requests can fail on the same pool, and the retry of the first may already have started a new one.
+        // Evicting by name alone would remove that healthy pool.
         let mut others = self.others.write();
         if others.get(namespace).is_some_and(|current| Arc::ptr_eq(current, pool)) {
             others.remove(namespace);
@@ -163,6 +175,8 @@ impl RaftIds {
         CoordinationError::Unavailable { source: Box::new(error) }.into()
     }
 
+    /// Starts the pool of a namespace that was just looked up, unless it has one. No lock is held during a lookup, so
+    /// several first requests can get here, and they must share one pool instead of each reserving blocks.
     fn start_pool(&self, report: NamespaceReport) -> Result<Arc<NamespacePool>, IdError> {
         Ok(match self.others.write().entry(report.status.name.clone()) {
             Entry::Occupied(started) => Arc::clone(started.get()),
@@ -256,13 +270,18 @@ impl NamespaceSource for RaftIds {
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
         let pool = self.pool(namespace).await?;
         let run = pool.draw_consecutive(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
-        Ok(run.inspect(|_| pool.count_issued(count)))
+        if run.is_some() {
+            pool.count_issued(count);
+        }
+        Ok(run)
     }
 
     fn issue_reserved(&self, namespace: &NamespaceName, ids: &mut [u64]) -> Option<()> {
         let others = self.others.read();
         let pool = others.get(namespace)?;
-        pool.draw_reserved(ids).inspect(|()| pool.count_issued(ids.len() as u64))
+        pool.draw_reserved(ids)?;
+        pool.count_issued(ids.len() as u64);
+        Some(())
     }
 
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {

@@ -1,7 +1,14 @@
-//! A node's reserved IDs and the task that refills them, shared by all sources that give out blocks.
+//! Buffers the IDs that a node has reserved, so that a request normally gets its IDs from memory.
 //!
-//! The next block is requested while half of the current one remains, so that drawing an ID needs neither waiting nor a
-//! lock. The [`BlockSource`] decides where a block comes from and makes sure that it is safe to use.
+//! An [`IdBuffer`] holds the current block of one namespace, and at most one more. Requests draw IDs from it. A draw
+//! that leaves half of the current block or less wakes a background task (`refill`), which gets the next block from a
+//! [`BlockSource`]: the allocators, Redis or Postgres. So the next block usually arrives before it is needed, and a
+//! short outage of the source goes unnoticed.
+//!
+//! A request that finds too few IDs waits for a block. It fails at once if the source has refused, and after
+//! [`BlockOptions::patience`] if the source doesn't answer.
+//!
+//! The buffer issues each ID of a block at most once. That no other node has the same block is the source's job.
 
 mod leftovers;
 mod refill;
@@ -118,7 +125,7 @@ pub(super) struct IdBuffer {
     is_one_of_many: bool,
     /// Wakes the refill task.
     refill: Notify,
-    /// Whether the refill task was already woken.
+    /// Whether a draw has woken the refill task since the task last looked at the pool. Only the first draw has to.
     asked: AtomicBool,
     /// How many IDs the waiting requests need. The next block is sized to cover them.
     waiting: WaitingDraws,
@@ -215,7 +222,9 @@ impl IdBuffer {
 
     /// Draws exactly `count` reserved IDs without waiting. Returns `None` if there are too few.
     pub(super) fn draw_reserved(&self, count: u64) -> Option<Vec<IdRange>> {
-        self.leftovers.take(&self.pool, count).inspect(|_| self.request_block_if_due())
+        let ranges = self.leftovers.take(&self.pool, count)?;
+        self.request_block_if_due();
+        Some(ranges)
     }
 
     /// Whether the reserved IDs have run out although the source may have more. False for an exhausted namespace.
@@ -230,8 +239,7 @@ impl IdBuffer {
         self.reopened.notify_one();
     }
 
-    /// Calls `draw` until it returns `Some`, and waits for new blocks in between. There is no timeout while the source
-    /// throttles requests, because the source works and the blocks will come.
+    /// Calls `draw` until it returns `Some`, and waits for new blocks in between. `wanted` is how many IDs it needs.
     pub(super) async fn draw<T>(&self, wanted: u64, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
         if let Some(drawn) = draw(&self.pool) {
             self.request_block_if_due();
@@ -239,22 +247,30 @@ impl IdBuffer {
         }
         self.metrics.stalls.increment(1);
         let patience = self.options.patience;
+        // While the source is down, every request would wait for the whole timeout, and clients would pile up instead
+        // of trying another node. So the first timeout opens the circuit breaker, and later requests don't wait. Their
+        // timeout of zero still polls `waiting`, which wakes the refill task and reports a known refusal.
         let may_wait = self.breaker.admits(patience);
+        let longest_wait = if may_wait { patience } else { Duration::ZERO };
         let mut waiting = pin!(self.wait(wanted, draw));
         loop {
-            let throttled = self.throttled.load(Ordering::Relaxed);
-            if let Ok(drawn) = timeout(if may_wait { patience } else { Duration::ZERO }, &mut waiting).await {
+            let throttled_before = self.throttled.load(Ordering::Relaxed);
+            if let Ok(drawn) = timeout(longest_wait, &mut waiting).await {
                 return drawn;
             }
             if !may_wait {
                 break;
             }
-            if self.throttled.load(Ordering::Relaxed) == throttled {
+            // A source that has throttled the refill task meanwhile is working, and the block will come. Keep waiting
+            // for it, and leave the breaker closed.
+            let was_throttled = self.throttled.load(Ordering::Relaxed) != throttled_before;
+            if !was_throttled {
                 self.breaker.trip();
                 break;
             }
         }
-        Err(self.arrivals.borrow().refusal.clone().map_or(IdError::Stalled { waited: patience }, IdError::Fence))
+        let refusal = self.arrivals.borrow().refusal.clone();
+        Err(refusal.map_or(IdError::Stalled { waited: patience }, IdError::Fence))
     }
 
     /// Remembers whether the database refused the last block, so that requests that time out can report why.
@@ -270,16 +286,20 @@ impl IdBuffer {
         });
     }
 
-    /// Records that the source has answered.
+    /// Closes the circuit breaker, because any answer shows that the source is up, even a refusal.
     fn note_answer(&self, is_source_empty: bool) {
         self.is_source_empty.store(is_source_empty, Ordering::Relaxed);
         self.breaker.reset();
     }
 
+    /// Repeats `draw` after each answer of the source, until it succeeds or the source refuses. It has no timeout.
     async fn wait<T>(&self, wanted: u64, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
         let mut arrivals = self.arrivals.subscribe();
         let mut waiting = self.waiting.add(wanted);
         loop {
+            // Read the refusal before the draw, but report it only after the draw has failed. In the other order, the
+            // source's last block and the refusal that follows it could both arrive in between, and this request would
+            // fail although the pool has IDs for it. A block that arrives after this line ends `changed` below at once.
             let ended = arrivals.borrow_and_update().ended.clone();
             if let Some(drawn) = waiting.attempt(|| draw(&self.pool)) {
                 return Ok(drawn);

@@ -45,7 +45,8 @@ impl Counters {
             Self::Periodic(_, known) => {
                 // If the cached period is over, send an empty period. The allocators refuse it and report their time,
                 // for the retry.
-                let period = Some(*known.lock()).filter(|period| is_current(*period, clock)).unwrap_or_default();
+                let cached = *known.lock();
+                let period = if is_current(cached, clock) { cached } else { Period::default() };
                 Command::TakeInPeriod { namespace, count, period }
             }
         }
@@ -55,7 +56,12 @@ impl Counters {
     /// this node's clock is outside that period.
     fn follow(&self, now_ms: u64, clock: &dyn Clock) -> bool {
         let Self::Periodic(periods, current) = self else { return false };
-        periods.at(now_ms).filter(|period| is_current(*period, clock)).map(|period| *current.lock() = period).is_some()
+        let Some(period) = periods.at(now_ms) else { return false };
+        if !is_current(period, clock) {
+            return false;
+        }
+        *current.lock() = period;
+        true
     }
 }
 
@@ -64,8 +70,8 @@ impl Counters {
 /// This prevents IDs with a wrong date: the allocators' time lags for a while after their clocks were set ahead, and
 /// stays ahead after their clocks were set back.
 fn is_current(period: Period, clock: &dyn Clock) -> bool {
-    let (first, last) =
-        (period.begins_ms.saturating_sub(PERIOD_GRACE_MS), period.ends_ms.saturating_add(PERIOD_GRACE_MS));
+    let first = period.begins_ms.saturating_sub(PERIOD_GRACE_MS);
+    let last = period.ends_ms.saturating_add(PERIOD_GRACE_MS);
     (first..=last).contains(&clock.unix_ms())
 }
 

@@ -1,5 +1,8 @@
-//! The holder of one namespace's blocks: requests them from the allocators, records them in the database, and reports
-//! which IDs were used.
+//! Gets one namespace's blocks from the allocators, and reports how far each was used.
+//!
+//! The allocators know this node as a *holder*: a random ID, under which it numbers its requests. They remember their
+//! last reply to each holder, so a request whose answer was lost can be repeated, and gets the same block. A block of
+//! link keys is also recorded in the database before the buffer gets it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,8 +21,11 @@ use crate::supply::{BlockSource, Ended, NoBlock};
 /// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Requests one namespace's blocks from the allocators. Its random `id` is new after each start, so that the allocators
-/// can't confuse it with an earlier process.
+/// Requests one namespace's blocks from the allocators.
+///
+/// Its `id` is random, and new after each start. Suppose that it came from the host's name instead. A restarted process
+/// would send request 1 again. If that was also its predecessor's last request, it would look like a retry and get the
+/// old block, whose IDs may have been issued. Otherwise it would be refused as stale.
 #[derive(Debug)]
 pub(super) struct Holder {
     id: HolderId,
@@ -70,6 +76,9 @@ impl Holder {
             Reply::Refused(refusal) => return Err(NoBlock::Ended(Ended::Refused(refusal))),
             reply => unreachable!("unexpected reply to a request for a block: {reply:?}"),
         };
+        // The database's mark must cover a block before any of its keys is used. A starting node compares the mark with
+        // the allocators' floor, and so notices if they have lost grants and would grant these keys again. If the
+        // database is down, the retry has the same request number, and tries to record the same block.
         if self.namespace == NamespaceName::links() {
             let source = allocator.cluster_id().expect("the cluster is known once it has granted a block");
             let fence = self.context.fence.as_ref().expect("the pool of `links` exists only with a database");
@@ -94,6 +103,10 @@ impl Holder {
 impl BlockSource for Holder {
     /// The request number stays the same until an answer arrives. So if an answer is lost, the next attempt returns the
     /// same block, and there is no gap.
+    ///
+    /// A refusal is an answer too. The allocators remember most refusals as they remember grants, so the same number
+    /// would still be refused after an operator has raised the quota. A throttled request never reached their log, and
+    /// keeps its number.
     async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock> {
         let answer = self.request_block(want).await;
         let is_answered = matches!(answer, Ok(_) | Err(NoBlock::Ended(_)));
@@ -107,6 +120,7 @@ impl BlockSource for Holder {
     }
 
     fn is_last(&self, block: IdRange, wanted: u64) -> bool {
+        // The leader caps larger requests, so a block of this size doesn't mean that the namespace is exhausted.
         let wanted = wanted.min(MAX_IDS_AT_ONCE);
         match &self.cached_status {
             Some(cached_status) => cached_status.ends_with(block.len(), wanted),

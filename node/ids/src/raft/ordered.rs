@@ -1,8 +1,14 @@
-//! Sends the waiting requests of all ordered namespaces in one call, with one command for each namespace.
+//! Gets the IDs of ordered namespaces, for which every request must ask the allocators.
+//!
+//! One call for each request would be slow, so requests wait in a queue. A task sends all waiting requests in one call,
+//! with one command for each namespace. For example, requests for 1, 5 and 1 IDs of `orders` become one command for 7,
+//! and the range in the reply is cut into three. A request that must wait or ask again does so outside of its batch, so
+//! it delays no other.
 //!
 //! **Invariant: if request A was answered before request B began, on any node, A's IDs are lower than B's.** This holds
 //! because a command is sent only after all of its requests have arrived, and takes counters above all counters taken
-//! before. A request that must wait or ask again does so outside of its batch, so it delays no other.
+//! before. For the same reason, the node never takes spare IDs for later requests: by the time they were issued,
+//! another node could have issued higher ones.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -57,7 +63,10 @@ impl OrderedIds {
         let mut is_alone = false;
         loop {
             let outcome = queue.submit_when_free(Request { source: Arc::clone(source), count, is_alone }).await;
-            let Some(reply) = outcome.map_err(CoordinationError::unavailable)?? else {
+            let outcome = outcome.map_err(CoordinationError::unavailable)?;
+            let Some(reply) = outcome? else {
+                // A command takes all of its IDs or none. With 3 IDs left, requests for 1 and for 5 are refused
+                // together, although the first could be served. So each now asks with a command of its own.
                 is_alone = true;
                 continue;
             };
@@ -102,9 +111,9 @@ fn group(requests: &[Request]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut group_of_source = HashMap::new();
     for (at, request) in requests.iter().enumerate() {
-        let new = groups.len();
+        let new_group = groups.len();
         let source = Arc::as_ptr(&request.source);
-        let group = if request.is_alone { new } else { *group_of_source.entry(source).or_insert(new) };
+        let group = if request.is_alone { new_group } else { *group_of_source.entry(source).or_insert(new_group) };
         match groups.get_mut(group) {
             Some(group) => group.push(at),
             None => groups.push(vec![at]),

@@ -1,4 +1,8 @@
-//! The IDs of one namespace on this node: where its counters come from, and how they become IDs.
+//! Draws the IDs of one namespace on this node.
+//!
+//! The allocators grant *counters*, which are positions in a namespace. This file decides where a request gets its
+//! counters: from the node's buffer, from a batch of ordered requests, or with a command of its own. It then converts
+//! them to IDs, by applying the namespace's stride and offset, or by encrypting them if the namespace is scrambled.
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
@@ -51,15 +55,18 @@ enum Source {
     Ordered,
 }
 
-/// Starts to reserve blocks when it is first used.
+/// A buffer that starts to reserve blocks when it is first dereferenced. Use [`NamespacePool::buffer`] to look at it
+/// without starting it.
 type LazyBuffer = LazyLock<Arc<IdBuffer>, Box<dyn FnOnce() -> Arc<IdBuffer> + Send>>;
 
 impl NamespacePool {
-    /// Starts to reserve the namespace's counters, unless it is ordered. While it can take a seed, only a draw does that.
+    /// Starts to reserve the namespace's counters, unless it is ordered. If the namespace can still take a seed, that
+    /// is put off until a draw or [`Self::warm_up`], because a block would make it count as used (see `seeds`).
     pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
         let was_seedable = takes_seed(&report);
         let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
-        let (name, spec) = (status.name.clone(), NamespaceSpec { limit: u64::MAX, ..status.spec });
+        let name = status.name.clone();
+        let spec = NamespaceSpec { limit: u64::MAX, ..status.spec };
         let unusable = || IdError::Refused(Refusal::BadShape);
         let fingerprint = key.map(|key| key.fingerprint());
         let (counters, scrambler) = match &shape {
@@ -114,9 +121,13 @@ impl NamespacePool {
         }
     }
 
-    /// Starts to reserve IDs, even if the namespace could take a seed. Returns whether it has all that it can get for now.
+    /// Starts to reserve IDs, even if the namespace could take a seed. Returns whether it has all that it can get for
+    /// now.
     pub(super) fn warm_up(&self) -> bool {
-        !matches!(&self.source, Source::Blocks(buffer, _) if buffer.lacks_ids())
+        match &self.source {
+            Source::Blocks(buffer, _) => !LazyLock::force(buffer).lacks_ids(),
+            Source::Ordered => true,
+        }
     }
 
     /// False if this node knows that the namespace takes no seed, without asking the allocators.
@@ -126,7 +137,8 @@ impl NamespacePool {
 
     /// `None` until the namespace is used, so that no pipeline draws its IDs ahead of a seed.
     pub(super) fn stride_if_ordered(&self) -> Option<u64> {
-        (matches!(self.source, Source::Ordered) && !self.may_take_seed()).then_some(self.spec.stride)
+        let is_ordered = matches!(self.source, Source::Ordered);
+        if is_ordered && !self.may_take_seed() { Some(self.spec.stride) } else { None }
     }
 
     pub(super) fn count_issued(&self, count: u64) {
@@ -138,8 +150,10 @@ impl NamespacePool {
         let mut places = ids.iter_mut();
         for range in self.buffer()?.draw_reserved(places.len() as u64)? {
             for (counter, id) in (range.start()..range.end()).zip(&mut places) {
-                *id =
-                    self.scrambler.as_ref().map_or_else(|| self.spec.id(counter), |it| it.id(counter)).expect(GRANTED);
+                *id = match &self.scrambler {
+                    Some(scrambler) => scrambler.id(counter).expect(GRANTED),
+                    None => self.spec.id(counter).expect(GRANTED),
+                };
             }
         }
         Some(())
@@ -164,6 +178,10 @@ impl NamespacePool {
 
     /// Serves a request from reserved blocks. If the namespace's current status shows that the request is too large for
     /// them, it takes all `count` IDs from the allocators in one all-or-nothing command.
+    ///
+    /// Suppose that a client asks for 1,000 IDs when the namespace has 900 left. The buffer would collect all 900, and
+    /// the request would still fail. Other nodes would then find the namespace exhausted. The command instead fails
+    /// without taking any.
     async fn draw_several(
         &self,
         buffer: &LazyBuffer,

@@ -119,7 +119,8 @@ async fn submit_until_answered(shared: &Shared, command: &Command, backoff: &mut
         match request(shared, command).await {
             Ok(reply) => return reply,
             Err(error) => {
-                if !std::mem::replace(&mut is_failing, true) {
+                if !is_failing {
+                    is_failing = true;
                     tracing::warn!(error = %Chain(&error), "could not lease a worker ID; trying again");
                 }
             }

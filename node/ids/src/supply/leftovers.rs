@@ -1,8 +1,11 @@
-//! Keeps the IDs that were taken from the pool for a request that needed more than were available. The next request
-//! gets them first.
+//! Lets a request take all of its IDs or none, although the pool can't take IDs back.
+//!
+//! Suppose that a request needs 1,500 IDs, and the pool has 1,000. They are moved here, which makes room in the pool
+//! for more blocks. If the request then times out, or its client disconnects, the next request gets these IDs first.
+//! Otherwise each such failure would leave a gap, and use up a part of the namespace's quota.
 //!
 //! **Invariant: every ID below the first one kept here was issued**, if all IDs of the buffer are drawn through
-//! [`Leftovers::take`] and its blocks ascend. So the kept IDs can be returned when the node stops.
+//! [`Leftovers::take`] and its blocks ascend. So the kept IDs can be reported as unused when the node stops.
 
 use std::collections::VecDeque;
 
@@ -24,7 +27,9 @@ impl Leftovers {
             missing -= range.len();
             kept.push_back(range);
         }
-        let (mut taken, mut missing) = (Vec::new(), count);
+        // There are enough IDs now. Cut `count` of them off the front.
+        let mut taken = Vec::new();
+        let mut missing = count;
         while missing > 0
             && let Some(range) = kept.pop_front()
         {

@@ -1,4 +1,11 @@
-//! The task that keeps one pool filled, and reports the remaining IDs when the node stops.
+//! The background task that keeps one [`IdBuffer`] filled.
+//!
+//! The task measures how fast IDs are drawn, and requests blocks that last for the configured headroom at that rate. It
+//! has one request in flight at a time, and repeats it with exponential backoff until the source answers. It also tells
+//! the source how far each block was used: after a refill, and when the node stops.
+//!
+//! Only this task adds blocks to the pool. So if the pool has room when a block is requested, it still has room when
+//! the block arrives.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -66,6 +73,16 @@ impl Refill {
     }
 
     /// Keeps the pool filled until the node stops.
+    ///
+    /// The task's state is in `arrivals.ended`, which draws can see too, and in the local `refused`:
+    ///
+    /// - **Normal** (neither is set). It requests a block whenever one is due, and sleeps in between.
+    /// - **Just refused** (`ended` is temporary, such as a reached quota). It requests nothing for a second, or until
+    ///   [`IdBuffer::reopen`]. Draws that find too few IDs fail at once with the refusal.
+    /// - **Refused earlier** (only `refused` is set). It asks again only when a draw wakes it. A block is still due, so
+    ///   a timer would add an entry to the Raft log every second even without any client.
+    /// - **Ended** (`ended` is permanent). It never asks again, but the reserved IDs can still be drawn.
+    /// - **Lost** ([`Ended::Lost`]). It ends as if the node had stopped, and gives up the reserved IDs.
     pub(super) async fn run(mut self) {
         let buffer = Arc::clone(&self.buffer);
         // Whether the last request for a block was refused.
@@ -76,7 +93,8 @@ impl Refill {
             // Reset before the pool is checked: any request after this point, even during a refill, wakes this task
             // again.
             let asked = buffer.asked.swap(false, Ordering::AcqRel);
-            if self.wants_block() && buffer.arrivals.borrow().ended.is_none() && (asked || !refused) {
+            let may_ask = asked || !refused;
+            if self.wants_block() && buffer.arrivals.borrow().ended.is_none() && may_ask {
                 let filled = self.fill(refused).await;
                 if matches!(buffer.arrivals.borrow().ended, Some(Ended::Lost(_))) {
                     break;
@@ -84,8 +102,11 @@ impl Refill {
                 if !filled && !refused {
                     self.log_refusal();
                 }
-                if filled && std::mem::take(&mut self.is_refusal_logged) && !self.stop.is_cancelled() {
-                    tracing::info!(namespace = %buffer.namespace, "the namespace has blocks of IDs again");
+                if filled && self.is_refusal_logged {
+                    self.is_refusal_logged = false;
+                    if !self.stop.is_cancelled() {
+                        tracing::info!(namespace = %buffer.namespace, "the namespace has blocks of IDs again");
+                    }
                 }
                 refused = !filled;
                 self.done.extend(self.filler.take_finished());
@@ -99,21 +120,24 @@ impl Refill {
                     () = sleep(PAUSE_AFTER_REFUSAL) => {}
                 }
                 buffer.arrivals.send_modify(|arrivals| arrivals.ended = None);
-                // After a refusal, a block is requested only when a caller needs an ID, and not every second.
                 continue;
             }
             // A node can have thousands of tenants' namespaces, so idle ones skip the periodic check below. A request
             // for IDs still wakes this task when the next block is due.
             let claimed = buffer.pool.claimed();
-            let rests = last_claimed.replace(claimed) == Some(claimed) && buffer.is_one_of_many;
+            let is_idle = last_claimed == Some(claimed);
+            last_claimed = Some(claimed);
+            let needs_timer = !(is_idle && buffer.is_one_of_many);
             tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => self.discard(timeline),
                 () = self.stop.cancelled() => break,
                 () = buffer.refill.notified() => {}
-                () = sleep(MEASURED_EVERY), if !rests => {}
+                () = sleep(MEASURED_EVERY), if needs_timer => {}
             }
         }
+        // Close the pool before reading how far its blocks were used. Otherwise a late draw could issue an ID that the
+        // report calls unused.
         buffer.pool.close();
         self.done.extend(self.filler.take_finished());
         self.done.extend(self.filler.in_use());
@@ -123,25 +147,38 @@ impl Refill {
     /// Whether to request the next block: when half of the current one is used, or when the reserved IDs last for less
     /// than half the configured time (`headroom`), as on a node that has just started.
     fn wants_block(&mut self) -> bool {
-        let (pool, now) = (&self.buffer.pool, self.clock.monotonic());
+        let pool = &self.buffer.pool;
+        let now = self.clock.monotonic();
         let is_short = pool.has_room() && self.demand.headroom(pool.remaining()) < self.buffer.options.headroom / 2;
-        self.short_since = is_short.then(|| self.short_since.unwrap_or(now));
-        pool.wants_block() || self.short_since.is_some_and(|since| now.saturating_sub(since) >= SHORT_FOR)
+        if !is_short {
+            self.short_since = None;
+        } else if self.short_since.is_none() {
+            self.short_since = Some(now);
+        }
+        let has_stayed_short = self.short_since.is_some_and(|since| now.saturating_sub(since) >= SHORT_FOR);
+        pool.wants_block() || has_stayed_short
     }
 
-    /// Gets one block. Repeats the request until it succeeds or is refused, or the node stops. Returns `false` if it
-    /// was refused.
+    /// Gets one block. Repeats the request until it succeeds or is refused, or the node stops.
+    ///
+    /// Returns `false` only if the source refused. A stop returns `true` although there is no block, because
+    /// [`Self::run`] would otherwise warn that the namespace is exhausted, and mark the refill as failing in the
+    /// metrics. `run` notices the stop by itself.
     async fn fill(&mut self, was_refused: bool) -> bool {
         let buffer = Arc::clone(&self.buffer);
         let options = &buffer.options;
         let started = self.clock.monotonic();
         let Some(max_advance) = self.stop.run_until_cancelled(self.source.max_advance()).await else { return true };
         let advance = self.demand.block_size(options.headroom, options.min_block, max_advance);
-        let wanted = advance.max(buffer.waiting.lacking(|| buffer.remaining())).min(options.max_block);
+        let lacking = buffer.waiting.lacking(|| buffer.remaining());
+        // The size is fixed before the first attempt, even if demand grows during an outage. The allocators accept a
+        // repeated request number only with the same size, and refuse any other with `RequestReused`.
+        let wanted = advance.max(lacking).min(options.max_block);
         let mut pause = FIRST_PAUSE;
         let mut is_failure_logged = false;
         while !self.stop.is_cancelled() {
-            measure(&buffer, &mut self.demand, &*self.clock, was_refused || pause > FIRST_PAUSE);
+            let has_failed = pause > FIRST_PAUSE;
+            measure(&buffer, &mut self.demand, &*self.clock, was_refused || has_failed);
             let taken = tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => {
@@ -178,12 +215,13 @@ impl Refill {
                 Err(NoBlock::Throttled(wait)) => {
                     buffer.note_answer(false);
                     buffer.throttled.fetch_add(1, Ordering::Relaxed);
-                    // Retry before the waiting draws time out.
+                    // A waiting draw gives up unless this count rises within its timeout. So ask again well before
+                    // that, even if the source has named a longer delay.
                     self.stop.run_until_cancelled(sleep(wait.min(options.patience / 4))).await;
                     continue;
                 }
                 // Logged only once, because each namespace retries every second.
-                Err(error) if pause == FIRST_PAUSE => is_failure_logged = self.log_failure(&error),
+                Err(error) if !has_failed => is_failure_logged = self.log_failure(&error),
                 Err(_) => {}
             }
             tokio::select! {
@@ -232,7 +270,8 @@ impl Refill {
 }
 
 fn log_grant(buffer: &IdBuffer, size: u64, elapsed: Duration, is_failure_logged: bool) {
-    let (namespace, elapsed_ms) = (&buffer.namespace, milliseconds(elapsed));
+    let namespace = &buffer.namespace;
+    let elapsed_ms = milliseconds(elapsed);
     if is_failure_logged {
         tracing::info!(%namespace, size, elapsed_ms, "got a block of IDs again");
     } else {
@@ -240,7 +279,8 @@ fn log_grant(buffer: &IdBuffer, size: u64, elapsed: Duration, is_failure_logged:
     }
 }
 
-/// Measures how fast IDs are used, and how long the remaining ones last.
+/// Measures how fast IDs are used, and how long the remaining ones last. `is_starved` says that the source is failing,
+/// refusing or slow to answer.
 fn measure(buffer: &IdBuffer, demand: &mut Demand, clock: &dyn Clock, is_starved: bool) {
     demand.observe(buffer.pool.claimed(), clock.monotonic());
     if !buffer.is_one_of_many {

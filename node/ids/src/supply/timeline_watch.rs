@@ -29,7 +29,9 @@ impl TimelineWatch {
         if let Some(timelines) = &mut self.timelines {
             loop {
                 let now = *timelines.borrow_and_update();
-                if let Some(timeline) = now.filter(|_| now != self.current) {
+                if let Some(timeline) = now
+                    && now != self.current
+                {
                     self.current = now;
                     return timeline;
                 }

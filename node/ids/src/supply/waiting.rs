@@ -29,7 +29,11 @@ impl WaitingDraw<'_> {
     /// could see the IDs gone but the request still waiting, and would request them again.
     pub(super) fn attempt<T>(&mut self, draw: impl FnOnce() -> Option<T>) -> Option<T> {
         let mut total = self.all.0.lock();
-        draw().inspect(|_| *total -= std::mem::take(&mut self.count))
+        let drawn = draw()?;
+        *total -= self.count;
+        // Leave nothing for `drop` to subtract.
+        self.count = 0;
+        Some(drawn)
     }
 }
 
