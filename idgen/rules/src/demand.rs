@@ -1,5 +1,9 @@
 //! Estimates how fast IDs are used, and computes the block size that lasts for a given time.
 //!
+//! No fixed size suits every node. With small blocks, a busy node asks often, and soon runs dry if the allocators fail.
+//! With large blocks, a quiet node leaves a large gap at each restart. So a node reports its total of claimed IDs from
+//! time to time, and sizes its next block by a moving average of the rate.
+//!
 //! The caller passes the time. The estimate only affects how many IDs are requested, never who owns them, so it can be
 //! rough.
 
@@ -39,6 +43,8 @@ impl Demand {
         self.last = Some((claimed_total, at));
         let sample = to_f64(claimed_total.saturating_sub(total)) / span.as_secs_f64();
         let time_constant = if sample > self.per_second { RISE } else { FALL };
+        // Observations come at irregular intervals, so a sample's weight depends on the time that it covers. With a
+        // fixed weight, ten samples in one second would move the estimate far more than one sample of that second.
         let weight = 1.0 - (-span.as_secs_f64() / time_constant.as_secs_f64()).exp();
         self.per_second += (sample - self.per_second) * weight;
     }

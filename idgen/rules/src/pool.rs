@@ -1,10 +1,14 @@
-//! The pool: a node's reserved IDs, issued without a lock and without waiting.
+//! Holds a node's reserved IDs, and issues them to any number of threads without a lock and without waiting.
 //!
-//! All threads share a current block and a next one. Each thread claims a part of a block, a sub-block, and issues IDs
-//! from it. It uses the shared cursor only when its sub-block is used up. A single [`Filler`] adds the blocks.
+//! The pool has a current block and a next one, so it can switch blocks without a pause. A single [`Filler`] adds the
+//! blocks. A shared cursor points at the first unclaimed ID, and a thread claims IDs by moving it with a
+//! compare-and-swap. The module `blocks` explains why that is safe.
+//!
+//! [`Pool::take`] moves the cursor at each call. [`Pool::next`] avoids that contention: each thread claims a part of a
+//! block, a *sub-block*, and issues IDs from it until it is used up. So IDs of different threads are not in order.
 //!
 //! **Invariant: no ID is issued twice, and none is skipped**, except when IDs are discarded, the pool is closed, or a
-//! thread stops drawing. IDs of different threads are not in order.
+//! thread stops drawing.
 
 mod blocks;
 mod filler;
@@ -98,6 +102,9 @@ impl SubBlock {
     /// block)` IDs.
     #[inline]
     fn draw(&self, blocks: &Blocks, size: impl Fn(u32) -> u32) -> Option<u64> {
+        // The filler can't reach into other threads' sub-blocks when it discards the reserved IDs. It only marks their
+        // blocks as invalid, and so does closing the pool. Without this check at every draw, a thread would go on
+        // issuing discarded IDs, which another node may have received by now.
         if self.next == self.end || !blocks.is_valid(self.seq.get()) {
             self.refill(blocks, size)?;
         }

@@ -47,7 +47,7 @@ impl NamespaceSpec {
     pub fn counter(&self, id: u64) -> Option<u64> {
         let above = id.checked_sub(self.start)?.checked_sub(self.offset)?;
         let index = above.checked_div(self.stride)?;
-        (id < self.limit && index * self.stride == above).then(|| self.start + index)
+        if id < self.limit && index * self.stride == above { Some(self.start + index) } else { None }
     }
 
     /// The lowest counter whose ID is at least `id`. Returns `None` if all IDs of the namespace are lower.

@@ -1,4 +1,8 @@
-//! The allocator's state, and how each command changes it.
+//! The state machine that Raft replicates: the allocator's state, and how each command changes it.
+//!
+//! Every member calls [`State::apply`] for each committed command, which passes it on to one of the submodules. Begin
+//! with `grants`, which answers a node's request for a block. `skips`, `recovery` and `imports` continue safely after
+//! log entries were lost, and `pace` limits the rate of grants so that this is possible.
 //!
 //! The state is deterministic: it uses ordered maps, integers, and the timestamps of the log entries. Replicas that
 //! apply the same log are equal, whatever their clocks and library versions.

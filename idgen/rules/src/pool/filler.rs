@@ -91,6 +91,8 @@ impl Filler {
             }
             let unclaimed: u64 = self.in_use_at(cursor).map(|(_, usage)| usage.block.end() - usage.used_to).sum();
             let claimed = self.claimed_at_end - unclaimed;
+            // This fails if a thread has claimed IDs since the cursor was read. The counts above would then miss those
+            // IDs, and report them as unused, so start again.
             if self.pool.blocks.skip_to(cursor, self.last + 1, claimed) {
                 self.claimed_at_end = claimed;
                 self.collect_finished(cursor);

@@ -48,7 +48,7 @@ impl State {
                 recent.ids += used_to - grant.range.start();
             }
         }
-        (recent.ids > 0).then_some(recent)
+        if recent.ids > 0 { Some(recent) } else { None }
     }
 
     /// The processes that hold IDs, at most `most`. The one that was seen last comes first. A process is a holder in

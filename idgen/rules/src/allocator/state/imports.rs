@@ -1,7 +1,12 @@
-//! Exports the state, and imports the export of another group.
+//! Exports the state as a backup, and imports such an export into a new group.
 //!
-//! **Invariant: an import skips as many IDs as the restore of an equally old backup would.** It takes several commands.
-//! Until the last one, no namespace is created and no worker ID is leased, because a later step may still import them.
+//! An export can be too large for one command, so the import has steps: `Begin`, the plain namespaces, the other kinds
+//! of namespaces followed by the patterns (`More`), the pools of worker IDs, and `End`. After an interruption, the
+//! sender repeats all steps, so each is idempotent. Until the last one, no other command can create a namespace or
+//! lease a worker ID, because a later step may still import them.
+//!
+//! **Invariant: an import skips as many IDs as the restore of an equally old backup would**, because the old group may
+//! have granted more IDs after the export. A namespace that can't skip them arrives paused.
 
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +42,8 @@ impl State {
         let Restores { skipped, repaired, .. } = self.restores;
         let epochs = self.pools.epochs.clone();
         let group = ExportedGroup { time_ms, timeline: self.timeline, epochs, skipped, repaired };
-        let (mut namespaces, mut more) = (Vec::new(), Vec::new());
+        let mut namespaces = Vec::new();
+        let mut more = Vec::new();
         for (name, namespace) in &self.namespaces {
             let exported = namespace.exported(name, self.is_ordered(name), self.is_paused(name));
             let namespace = ExportedNamespace { created_with: self.first_spec(name, namespace), ..exported };
@@ -73,7 +79,9 @@ impl State {
         match (self.recovery.import, &step.part) {
             (None, Part::Begin(group)) => self.begin_import(group)?,
             (None, _) => return Err(Refusal::BadExport),
+            // The time identifies the export, so this step belongs to another one.
             (Some(import), _) if import.time_ms != step.time_ms => return Err(Refusal::GroupIsUsed),
+            // The sender is repeating its steps.
             (Some(Import { is_finished: true, .. }), _) | (Some(_), Part::Begin(_)) => {}
             (Some(import), Part::Namespaces(some)) => self.import_namespaces(some, SkipSize::of_age(import.age_ms))?,
             (Some(import), Part::More(some) | Part::WithCompact(some)) => {
@@ -93,6 +101,7 @@ impl State {
         {
             return Err(Refusal::GroupIsUsed);
         }
+        // An export from the future would count as new, however old it is, and too few IDs would be skipped.
         let ms = group.time_ms.saturating_sub(self.clock_ms);
         if ms > MAX_DRIFT_MS {
             return Err(Refusal::ExportIsAhead { ms });
@@ -110,9 +119,15 @@ impl State {
         Ok(())
     }
 
+    /// Adds the namespaces with their floors raised by `size`. One that is paused, or too small for the skip, keeps its
+    /// floor and arrives paused.
     fn import_namespaces(&mut self, exported: &[ExportedNamespace], size: SkipSize) -> Result<(), Refusal> {
         let all: Vec<_> = exported.iter().map(Namespace::imported).collect::<Option<_>>().ok_or(Refusal::BadExport)?;
         let new = exported.iter().filter(|it| !self.namespaces.contains_key(&it.name)).count();
+        // A pattern counts its namespaces once, when it is imported, and reserves room for the rest. The loop below
+        // updates no pattern. A namespace that arrived later could therefore make that count wrong or take the reserved
+        // room, and the next snapshot would fail its check when it is read. A valid export lists all namespaces before
+        // the first pattern, and a repeated step brings no new ones.
         if new > 0 && !self.patterns.is_empty() {
             return Err(Refusal::BadExport);
         }
@@ -121,12 +136,17 @@ impl State {
         }
         for (ExportedNamespace { name, created_with, ordered, paused, .. }, mut namespace) in exported.iter().zip(all) {
             let is_paused = *paused || !namespace.skip_lost(name, size);
+            // The namespace exists if this step is repeated, or if it is `links`. Its floor may only rise.
             if let Some(known) = self.namespaces.get_mut(name) {
                 known.floor = namespace.floor.clamp(known.floor, known.spec.counter_limit());
                 continue;
             }
-            self.recovery.paused.extend(is_paused.then(|| name.clone()));
-            self.ordered.extend(ordered.then(|| name.clone()));
+            if is_paused {
+                self.recovery.paused.insert(name.clone());
+            }
+            if *ordered {
+                self.ordered.insert(name.clone());
+            }
             if created_with.limit != namespace.spec.limit {
                 self.recovery.first_limits.insert(name.clone(), created_with.limit);
             }
@@ -135,8 +155,16 @@ impl State {
         Ok(())
     }
 
+    /// Imports a compact, periodic or scrambled namespace, or a pattern.
+    ///
+    /// Two kinds can't skip the IDs that the old group may have granted after the export, so they arrive paused, which
+    /// also keeps their floors as they are. A compact namespace or pattern promises that its numbers never jump, and
+    /// waits for an operator to say where it continues. A periodic namespace has too few IDs in a period. The lost ones
+    /// all have dates before the import, so its pause ends by itself in a later period, unless it was already waiting
+    /// for an operator (`needs_floor`). Scrambled namespaces and other patterns skip like plain namespaces.
     fn import_more(&mut self, more: &More, size: SkipSize) -> Result<(), Refusal> {
         match more {
+            // In the first three cases, the step is repeated.
             More::Shaped { namespace, .. } if self.shaped.contains_key(&namespace.name) => {}
             More::Pattern { template, .. } | More::CompactPattern { template, .. }
                 if self.patterns.contains_key(&template.name) => {}
@@ -145,10 +173,8 @@ impl State {
                 return Err(Refusal::BadExport);
             }
             More::Compact { namespace } => {
-                self.import_namespaces(
-                    &[ExportedNamespace { ordered: true, paused: true, ..namespace.clone() }],
-                    size,
-                )?;
+                let paused = ExportedNamespace { ordered: true, paused: true, ..namespace.clone() };
+                self.import_namespaces(&[paused], size)?;
                 self.compact.namespaces.insert(namespace.name.clone());
             }
             &More::CompactPattern { ref template, max_namespaces, first_max } => {
@@ -158,7 +184,7 @@ impl State {
             }
             More::Shaped { namespace, shape, key, needs_floor } => {
                 let is_periodic = shape.periodic().is_some();
-                let lost_before_ms = (is_periodic && !needs_floor).then_some(self.clock_ms);
+                let lost_before_ms = if is_periodic && !needs_floor { Some(self.clock_ms) } else { None };
                 let shaped = Shaped { shape: shape.clone(), key: *key, lost_before_ms };
                 let is_new = !self.namespaces.contains_key(&namespace.name) && !namespace.name.is_links();
                 if !is_new || !shaped.fits(namespace.spec) || namespace.ordered != is_periodic {
@@ -192,6 +218,8 @@ impl Namespace {
         let &ExportedNamespace { spec, created_with, floor, totals, .. } = exported;
         // The holders of live grants can't report to the new group.
         let totals = NamespaceTotals { live: 0, lost: totals.lost.checked_add(totals.live)?, ..totals };
-        Some(Self { spec, floor, totals, ..Self::new(created_with) }).filter(|namespace| namespace.check().is_ok())
+        let namespace = Self { spec, floor, totals, ..Self::new(created_with) };
+        namespace.check().ok()?;
+        Some(namespace)
     }
 }

@@ -47,7 +47,8 @@ impl State {
         order: Order,
         shape: Option<&Shape>,
     ) -> Result<Reply, Refusal> {
-        let (ordered, compact) = (order != Order::Blocks, order == Order::Compact);
+        let ordered = order != Order::Blocks;
+        let compact = order == Order::Compact;
         self.check_no_import()?;
         if let Some(namespace) = self.namespaces.get(name) {
             if shape != self.shape(name) || compact != self.is_compact(name) {
@@ -56,7 +57,11 @@ impl State {
             if ordered != self.is_ordered(name) {
                 return Err(if ordered { Refusal::NotOrdered(name.clone()) } else { Refusal::Ordered(name.clone()) });
             }
-            let (now, first) = (namespace.spec, self.first_spec(name, namespace));
+            // A deployment script may repeat the creation after an operator has changed the namespace. So the original
+            // settings match as well as the current ones. The limit is compared separately, because another command
+            // changes it.
+            let now = namespace.spec;
+            let first = self.first_spec(name, namespace);
             let has_limit = spec.limit == now.limit || spec.limit == first.limit;
             if has_limit && [now, first].iter().any(|known| spec == NamespaceSpec { limit: spec.limit, ..*known }) {
                 return Ok(Reply::Namespace { spec: now, created: false });
@@ -68,7 +73,9 @@ impl State {
         }
         // A periodic or scrambled namespace must not match a pattern such as `tickets.*`: if a restore lost the
         // namespace, the pattern would recreate it as a plain counter.
-        if let Some((prefix, _)) = self.covering(name).filter(|_| shape.is_some()) {
+        if shape.is_some()
+            && let Some((prefix, _)) = self.covering(name)
+        {
             return Err(Refusal::ShapeInPattern(prefix.clone()));
         }
         self.check_room(name)?;
@@ -93,8 +100,12 @@ impl State {
         }
         let spec = namespace.spec;
         self.namespaces.insert(name.clone(), namespace);
-        self.ordered.extend((order != Order::Blocks).then(|| name.clone()));
-        self.compact.namespaces.extend((order == Order::Compact).then(|| name.clone()));
+        if order != Order::Blocks {
+            self.ordered.insert(name.clone());
+        }
+        if order == Order::Compact {
+            self.compact.namespaces.insert(name.clone());
+        }
         Reply::Namespace { spec, created: true }
     }
 
@@ -186,7 +197,9 @@ impl Namespace {
         if count > self.spec.counter_limit().saturating_sub(self.floor) {
             return Err(Refusal::Exhausted(name.clone()));
         }
-        if let Some(quota) = self.spec.quota.filter(|quota| count > quota.saturating_sub(self.totals.granted)) {
+        if let Some(quota) = self.spec.quota
+            && count > quota.saturating_sub(self.totals.granted)
+        {
             return Err(Refusal::QuotaReached { namespace: name.clone(), quota });
         }
         let range = IdRange::new(self.floor, self.floor + count).map_err(|_| Refusal::NoIdsRequested)?;
@@ -197,13 +210,19 @@ impl Namespace {
     }
 
     /// Takes the next counters and marks them as granted: at most `want`, and at most one block.
+    ///
+    /// This is the step that keeps IDs unique. The range begins at the floor, and the floor moves to its end before any
+    /// other command is applied. All members apply the same commands in the same order, so the next range begins above
+    /// this one, whichever member is the leader by then.
     pub(super) fn take_range(&mut self, name: &NamespaceName, want: u64) -> Result<IdRange, Refusal> {
         let left = self.spec.counter_limit().saturating_sub(self.floor);
         if left == 0 {
             return Err(Refusal::Exhausted(name.clone()));
         }
         let quota = self.spec.quota.unwrap_or(u64::MAX);
-        let size = want.min(self.spec.max_block).min(left).min(quota.saturating_sub(self.totals.granted));
+        let left_in_quota = quota.saturating_sub(self.totals.granted);
+        let size = want.min(self.spec.max_block).min(left).min(left_in_quota);
+        // The other three bounds are at least 1, so an empty range means that the quota is used up.
         let range = IdRange::new(self.floor, self.floor + size)
             .map_err(|_| Refusal::QuotaReached { namespace: name.clone(), quota })?;
         self.floor = range.end();

@@ -1,14 +1,18 @@
 //! Rate-limits requests for IDs, so that a namespace never grants more IDs than a restore would skip.
 //!
-//! **Invariant: between any two moments, a namespace grants and skips no more IDs than the restore of a backup from the
-//! first moment would skip at the second.** A restore skips a fixed number, many for each millisecond of the first
-//! hour, and fewer for each later one. So each namespace has two token buckets, and a request must fit into both.
+//! A restore knows only the age of its backup. It skips a fixed number of IDs, many for each millisecond of the first
+//! hour, and fewer for each later one (`skips`). Without a limit, a few very large requests could outrun that, and
+//! their IDs would be granted again after a restore. So each namespace has a token bucket for each of the two rates,
+//! and a request must fit into both. If it doesn't, the leader answers with the time after which it will.
 //!
 //! Only the leader does this, before it adds a command to the log. The buckets aren't part of the state, so a new
 //! leader assumes the worst: that all IDs of a namespace were granted just now. They are filled by the monotonic clock,
 //! so a wrong wall clock can't stop requests or let more of them through.
 //!
-//! `links` isn't held back. Its keys are used only as fast as the database stores links, however large the blocks are.
+//! **Invariant: between any two moments, a namespace grants and skips no more IDs than the restore of a backup from the
+//! first moment would skip at the second.**
+//!
+//! `links` isn't throttled. Its keys are used only as fast as the database stores links, however large the blocks are.
 //! Nor is a periodic namespace, because a restore pauses it instead of skipping.
 
 use std::collections::BTreeMap;
@@ -72,6 +76,7 @@ impl Pace {
             *self = Self::new(state, monotonic);
         }
         let (name, ids) = ids_of(state, command)?;
+        // The short-term bucket never holds this many tokens, so waiting wouldn't help.
         if ids > MAX_IDS_AT_ONCE {
             return Some(Reply::Refused(Refusal::TooManyAtOnce(MAX_IDS_AT_ONCE)));
         }
@@ -80,6 +85,8 @@ impl Pace {
         if self.namespaces.len() > 2 * MAX_NAMESPACES as usize {
             self.namespaces.retain(|name, _| state.namespaces.contains_key(name));
         }
+        // At a namespace's first request in this term, charge everything that it has ever granted, at most until the
+        // buckets are empty. If they started full, each election would allow another burst.
         let granted = state.namespaces.get(name).map_or(0, |namespace| namespace.totals.granted);
         let used = self.namespaces.entry(name.clone()).or_insert_with(|| self.skipped.plus(granted));
         *used = used.refilled(millis(monotonic));
@@ -94,7 +101,13 @@ impl Pace {
 
 /// The namespace from which a command takes IDs, and how many it can get at most. `None` if the command isn't
 /// rate-limited.
+///
+/// A grant shrinks to what the namespace has left, so it is charged for no more than that. A take gets all of its IDs
+/// or none. If it asks for more than are left, the state machine refuses it as `Exhausted`, and no floor moves, so it
+/// is exempt. Otherwise the client would be told to wait for IDs that it can never get, or get the wrong refusal, and
+/// the command would use up tokens that other requests need.
 fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceName, u64)> {
+    // An unknown namespace may be created by an earlier command of the same log entry, with any size.
     let left = |name: &NamespaceName| {
         state.namespaces.get(name).map_or(u64::MAX, |it| it.spec.counter_limit().saturating_sub(it.floor))
     };

@@ -98,7 +98,10 @@ impl Pattern {
     /// Makes the pattern's future namespaces skip the IDs that a restore may have lost. Pauses the pattern if too few
     /// IDs are left.
     pub(super) fn skip_lost(&mut self, prefix: &NamespaceName, size: SkipSize) {
-        self.paused = self.paused || !self.template.skip_lost(prefix, size);
+        if !self.paused {
+            let has_skipped = self.template.skip_lost(prefix, size);
+            self.paused = !has_skipped;
+        }
     }
 
     /// Makes a new namespace skip the IDs that its pattern has skipped, even if their settings differ. Returns whether
@@ -162,7 +165,8 @@ impl State {
         }
         let (prefix, pattern) = self.covering(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         pattern.status(prefix).check_may_begin(name)?;
-        let (namespace, order) = (pattern.template.clone(), self.order_of(prefix, pattern));
+        let namespace = pattern.template.clone();
+        let order = self.order_of(prefix, pattern);
         Ok(self.add_namespace(name, namespace, order))
     }
 
@@ -189,12 +193,15 @@ impl State {
         if order != Order::Compact {
             template.catch_up(self.restores);
         }
-        let (ordered, first_max) = (order != Order::Blocks, max_namespaces);
+        let ordered = order != Order::Blocks;
+        let first_max = max_namespaces;
         let pattern = Pattern { template, ordered, paused: false, namespaces: 0, max_namespaces, first_max };
         let pattern = self.admit_pattern(prefix, pattern)?;
         let status = pattern.status(prefix);
         self.patterns.insert(prefix.clone(), pattern);
-        self.compact.patterns.extend((order == Order::Compact).then(|| prefix.clone()));
+        if order == Order::Compact {
+            self.compact.patterns.insert(prefix.clone());
+        }
         Ok(Reply::Pattern { status, created: true })
     }
 
@@ -251,8 +258,11 @@ impl State {
             .filter(|(name, it)| self.is_paused(name) && self.shape(name).is_none() && range(it.spec) == range(spec))
             .map(|(name, it)| (name.clone(), it.floor))
             .collect();
-        let floors = paused.iter().map(|(_, floor)| *floor).chain(pattern.paused.then_some(pattern.template.floor));
-        if let Some(lowest) = floors.max().filter(|lowest| floor < *lowest) {
+        let template_floor = if pattern.paused { Some(pattern.template.floor) } else { None };
+        let floors = paused.iter().map(|(_, floor)| *floor).chain(template_floor);
+        if let Some(lowest) = floors.max()
+            && floor < lowest
+        {
             return Err(Refusal::FloorTooLow { lowest: spec.id(lowest).unwrap_or(spec.limit) });
         }
         pattern.template.raise_floor(floor)?;

@@ -149,12 +149,16 @@ impl Records {
             for (&id, grant) in &records.live {
                 let is_new = self.live.insert(id, name.clone()).is_none()
                     && records.by_start.insert(grant.range.start(), Place::Live(id)).is_none();
-                is_new.then_some(())?;
+                if !is_new {
+                    return None;
+                }
             }
             for (&number, ended) in &records.ended {
                 let is_new = self.order.insert(number, name.clone()).is_none()
                     && records.by_start.insert(ended.grant.range.start(), Place::Ended(number)).is_none();
-                is_new.then_some(())?;
+                if !is_new {
+                    return None;
+                }
             }
         }
         Some(())
@@ -166,7 +170,7 @@ impl NamespaceRecords {
     pub(super) fn find(&self, counter: u64) -> Option<(GrantId, &RecordedGrant, GrantFate)> {
         let (_, &place) = self.by_start.range(..=counter).next_back()?;
         let found = self.at(place)?;
-        found.1.range.contains(counter).then_some(found)
+        if found.1.range.contains(counter) { Some(found) } else { None }
     }
 
     /// The remembered grants, the latest first.

@@ -1,5 +1,9 @@
 //! Continues safely after a part of the log was lost, or after the clock was far ahead.
 //!
+//! When the leader learns of a loss, it commits `Recover`. The lost entries may have granted IDs, so each namespace
+//! raises its floor by more than it can have granted in that time (`skips`). A namespace that is too small for that, or
+//! whose kind forbids skipping, is paused instead, and refuses requests.
+//!
 //! **Invariant: after a loss, a namespace has skipped all IDs that it may have granted, or is paused.** Only an
 //! operator can end the pause, because only the users of a namespace know its highest ID.
 
@@ -88,13 +92,19 @@ impl State {
         let repaired = if loss == Loss::Unknown { SkipSize::of_age(self.age_ms(0)) } else { SkipSize::default() };
         self.restores.add(self.clock_ms, of_age.ids, repaired.ids);
         let size = SkipSize { ids: of_age.ids + repaired.ids, links: of_age.links + repaired.links };
-        self.pause_periodic(!matches!(loss, Loss::Unknown | Loss::Rollback { since_ms: 0 }));
+        // Pause the kinds that must not skip first, because the loops below leave paused namespaces and patterns alone.
+        let knows_time = !matches!(loss, Loss::Unknown | Loss::Rollback { since_ms: 0 });
+        self.pause_periodic(knows_time);
         self.pause_compact();
         for (prefix, pattern) in &mut self.patterns {
             pattern.skip_lost(prefix, size);
         }
         for (name, namespace) in &mut self.namespaces {
-            if !self.recovery.paused.contains(name) && !namespace.skip_lost(name, size) {
+            if self.recovery.paused.contains(name) {
+                continue;
+            }
+            let has_skipped = namespace.skip_lost(name, size);
+            if !has_skipped {
                 self.recovery.paused.insert(name.clone());
             }
         }
@@ -117,7 +127,10 @@ impl State {
     }
 
     pub(super) fn resume(&mut self, name: &NamespaceName, floor: u64) -> Result<Reply, Refusal> {
-        if let Some(stored) = self.namespace(name).filter(|stored| floor < stored.floor && self.is_paused(name)) {
+        if let Some(stored) = self.namespace(name)
+            && floor < stored.floor
+            && self.is_paused(name)
+        {
             return Err(Refusal::FloorTooLow { lowest: stored.spec.id(stored.floor).unwrap_or(stored.spec.limit) });
         }
         let reply = self.raise_floor(name, floor)?;

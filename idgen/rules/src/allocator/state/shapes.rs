@@ -93,7 +93,7 @@ impl State {
             && self.clock_ms < restored_ms.saturating_add(unit.longest_ms())
             && self.recovery.paused.insert(name.clone())
         {
-            shaped.lost_before_ms = (self.restores.repaired == 0).then_some(restored_ms);
+            shaped.lost_before_ms = if self.restores.repaired == 0 { Some(restored_ms) } else { None };
         }
         self.shaped.insert(name.clone(), shaped);
         Ok(reply)
@@ -138,9 +138,11 @@ impl State {
     /// IDs to skip. If `knows_time`, the clock can be trusted, so no lost ID belongs to a future period.
     pub(super) fn pause_periodic(&mut self, knows_time: bool) {
         for (name, shaped) in self.shaped.iter_mut().filter(|(_, shaped)| shaped.is_periodic()) {
-            let needs_floor = !self.recovery.paused.insert(name.clone()) && shaped.lost_before_ms.is_none();
+            let was_paused = !self.recovery.paused.insert(name.clone());
+            // A pause that only an operator can end must not become one that ends with the period.
+            let needs_floor = was_paused && shaped.lost_before_ms.is_none();
             let lost_before_ms = shaped.lost_before_ms.unwrap_or(0).max(self.clock_ms);
-            shaped.lost_before_ms = (knows_time && !needs_floor).then_some(lost_before_ms);
+            shaped.lost_before_ms = if knows_time && !needs_floor { Some(lost_before_ms) } else { None };
         }
     }
 

@@ -1,7 +1,18 @@
 //! Skips IDs that may have been granted already, when the group starts from an older copy of its data.
 //!
-//! Their exact number is unknown, so this skips more IDs than can have been granted since the copy was made. Skipped
-//! IDs are gaps and don't count against quotas. The module `pace` makes sure that no more were granted.
+//! Suppose that a backup has the floor 1,000, and the group went on to grant IDs up to 5,000. After a restore, it would
+//! grant those again. The data can't tell how many there were, but its last timestamp tells how old it is. So each
+//! floor is raised by an amount that depends on that age. There are three sizes:
+//!
+//! - **A normal start** skips a little, in case all disks were rolled back without anyone noticing. This is only a
+//!   precaution: a busy namespace grants more.
+//! - **A restore**, where the data is known to be a copy, skips more than can have been granted since the copy was
+//!   made. The module `pace` enforces that bound while the group runs.
+//! - **A repair** also skips as much as the restore of the oldest possible backup would.
+//!
+//! Skipped IDs are gaps, and don't count against quotas. For a restore or a repair, the leader normally commits
+//! `Recover`, which `recovery` applies with the sizes from this file. [`State::restore`] and [`State::repair`] apply
+//! the older commands, which stored logs and groups with an older member still use.
 
 use std::collections::BTreeSet;
 
@@ -147,8 +158,16 @@ impl State {
 impl Namespace {
     /// Makes a new namespace skip as many IDs as earlier restores have skipped in existing namespaces. Returns whether
     /// it had enough IDs for that.
+    ///
+    /// The namespace may only seem new. If it was first created after the backup was made, the restore has lost it,
+    /// and from its start it would repeat its IDs.
     pub(super) fn catch_up(&mut self, restores: Restores) -> bool {
-        self.skip_if_there_is_room(restores.skipped) & self.skip_if_there_is_room(restores.repaired)
+        // Try the second skip even if the first doesn't fit. The commands that create a namespace keep whichever skip
+        // fits, so stopping early would give it a lower floor. Stored entries would then replay to another state than
+        // the one that granted their IDs.
+        let has_skipped_restores = self.skip_if_there_is_room(restores.skipped);
+        let has_skipped_repairs = self.skip_if_there_is_room(restores.repaired);
+        has_skipped_restores && has_skipped_repairs
     }
 
     /// Skips the IDs that a restore may have lost. Returns `false` and changes nothing if too few IDs are left.
@@ -159,7 +178,11 @@ impl Namespace {
             return true;
         }
         // With at most 2^32 counters left, even the smallest skip would use up a large part of them.
-        self.spec.counter_limit().saturating_sub(self.floor) > 1 << 32 && self.skip_if_there_is_room(size.ids)
+        let left = self.spec.counter_limit().saturating_sub(self.floor);
+        if left <= 1 << 32 {
+            return false;
+        }
+        self.skip_if_there_is_room(size.ids)
     }
 
     /// Skips IDs that were most likely never granted, unless that takes more than half of the remaining ones. Otherwise
@@ -172,6 +195,8 @@ impl Namespace {
         has_room
     }
 
+    /// Raises the floor by up to `forgotten`. After a restore, this can use up the namespace, which is better than
+    /// repeating IDs. A normal start most likely has lost nothing, so it skips only a small part of what is left.
     fn skip(&mut self, forgotten: u64, restored: bool) {
         let left = self.spec.counter_limit().saturating_sub(self.floor);
         let most = if restored {

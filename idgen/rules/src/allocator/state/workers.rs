@@ -1,9 +1,13 @@
-//! The leases of one pool: which holder may create Snowflake IDs with which worker ID, and for which timestamps.
+//! Leases the worker IDs of one pool, with which processes create Snowflake IDs on their own.
 //!
-//! **Invariant: the windows `[not_before, lease_until)` of a worker ID never overlap between leases.** This holds
-//! because a lease begins at or after the end of the worker ID's previous lease, even if that one was released early,
-//! and because only the latest lease of a worker ID can be renewed. All other code here handles retries and a fair
-//! order.
+//! Two processes repeat each other's IDs if they use the same worker ID with the same timestamp. A lease that merely
+//! expires can't prevent that, because a process that was paused, or whose clock is wrong, doesn't know that it has
+//! expired. So a lease names the timestamps that its holder may put into IDs, the *window* `[not_before, lease_until)`,
+//! and the holder checks each ID against it. The state keeps only the last lease of each worker ID.
+//!
+//! **Invariant: the windows of a worker ID never overlap between leases.** This holds because a lease begins at or
+//! after the end of the worker ID's previous lease, even if that one was released early, and because only the latest
+//! lease of a worker ID can be renewed. All other code here handles retries and a fair order.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -126,7 +130,7 @@ impl State {
 
     /// The live leases of the pool `snowflake`, sorted by worker ID.
     pub fn worker_leases(&self) -> impl Iterator<Item = WorkerStatus<'_>> {
-        self.workers.last_leases(self.clock_ms).filter_map(|(status, is_live)| is_live.then_some(status))
+        self.workers.last_leases(self.clock_ms).filter(|(_, is_live)| *is_live).map(|(status, _)| status)
     }
 
     /// The last lease of every worker ID that the pool `snowflake` ever leased, live or not, sorted by worker ID. No
@@ -166,7 +170,9 @@ impl Workers {
         if request < last || request == 0 {
             return Err(Refusal::StaleRequest { last });
         }
-        if let Some(known) = known.filter(|known| known.request == request) {
+        if let Some(known) = known
+            && known.request == request
+        {
             let same = known.duration_ms == duration_ms;
             return if same { Ok(known.reply.clone()) } else { Err(Refusal::RequestReused(request)) };
         }
@@ -189,9 +195,11 @@ impl Workers {
         let now_ms = context.now_ms;
         self.touch(holder, now_ms);
         let slot = self.slot(holder, worker, lease)?;
+        // The pool may have been resized. A worker ID that it no longer has must expire, so that others can use it.
         if !slot.is_live(now_ms) || !context.range.contains(worker) {
             return Err(Refusal::LeaseNotLive(lease));
         }
+        // If the window hasn't begun yet, the duration counts from its beginning.
         let from_ms = slot.not_before_ms.max(now_ms);
         slot.lease_until_ms = slot.lease_until_ms.max(from_ms.saturating_add(duration_ms));
         let renewed = slot.granted(worker, now_ms);
@@ -199,8 +207,10 @@ impl Workers {
         Ok(context.reply(renewed, Reply::WorkerRenewed))
     }
 
-    /// Releases a worker ID before its lease ends. The next lease still begins after the end of this one. Repeating it
-    /// succeeds.
+    /// Releases a worker ID before its lease ends. Repeating it succeeds.
+    ///
+    /// The window keeps its end, so the next lease still begins after it. The holder's clock may have been ahead, and
+    /// then it has already used timestamps that still lie in the future for the allocators.
     pub(super) fn release(
         &mut self,
         now_ms: u64,
@@ -226,7 +236,8 @@ impl Workers {
         }
     }
 
-    /// Keeps a worker ID without a live lease from being leased for times before `until_ms`.
+    /// Keeps a worker ID without a live lease from being leased for times before `until_ms`, by recording a released
+    /// lease that ends then. An import uses this for the leases of the old group.
     pub(super) fn block(&mut self, number: u16, until_ms: u64) {
         if self.slots.get(usize::from(number)).map_or(0, |slot| slot.lease_until_ms) < until_ms {
             self.last_lease += 1;
@@ -268,6 +279,9 @@ impl Workers {
 
     /// The worker ID to lease next, and the first millisecond that it can be used for. A worker ID that was never used
     /// comes first, otherwise the one whose last window ended first.
+    ///
+    /// A worker ID is free as soon as it is released, but its next window begins only where the last one ends. The
+    /// earliest end therefore gives the new holder the shortest wait, and usually none.
     fn longest_free(&self, range: WorkerRange, now_ms: u64) -> Result<(u16, u64), Refusal> {
         let unused = Slot::UNUSED;
         let slots = || range.numbers().map(|number| (number, self.slots.get(usize::from(number)).unwrap_or(&unused)));
@@ -301,11 +315,14 @@ impl Workers {
         Some(known)
     }
 
+    /// Remembers a holder's last request. If that makes too many holders, forgets the one that was silent longest.
     fn answer(&mut self, holder: HolderId, last: LastRequest, most_holders: usize) {
         self.requests.insert(holder, last);
         if self.requests.len() > most_holders {
             let longest_silent = self.requests.iter().map(|(&holder, last)| (last.seen_ms, holder)).min();
-            longest_silent.and_then(|(_, holder)| self.requests.remove(&holder));
+            if let Some((_, holder)) = longest_silent {
+                self.requests.remove(&holder);
+            }
         }
     }
 
