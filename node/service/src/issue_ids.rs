@@ -1,4 +1,13 @@
-//! Issues IDs of any namespace except `links` to clients.
+//! Issues IDs to clients. Every request for IDs arrives here, whether it came over HTTP or the Redis protocol.
+//!
+//! This use case checks that the sender may use the namespace and asks for a permitted number of IDs. It then draws the
+//! IDs from a source, and counts them in the sender's metrics. Snowflake IDs come from the [`SnowflakeSource`], and all
+//! others from the [`NamespaceSource`]. The sources keep IDs unique, so nothing here has to remember an ID.
+//!
+//! Usually the node already has the IDs in memory. Entry points that must be fast therefore try
+//! [`IssueIds::next_from_memory`] first, which never waits, and take the asynchronous path only if that fails.
+//!
+//! No client gets IDs of the namespace `links`, because those are the keys of Stint's own links.
 
 use std::sync::Arc;
 
@@ -80,7 +89,8 @@ impl IssueIds {
         as_ranges: bool,
     ) -> Result<Vec<IdRun>, IssueError> {
         let is_snowflake = namespace.is_snowflake();
-        check(sender, namespace, count, if as_ranges && !is_snowflake { MAX_COUNT_IN_RANGES } else { MAX_COUNT })?;
+        let most = if as_ranges && !is_snowflake { MAX_COUNT_IN_RANGES } else { MAX_COUNT };
+        check(sender, namespace, count, most)?;
         let runs = if is_snowflake {
             let issuer = self.snowflakes.as_ref().ok_or(IssueError::NoSnowflakes)?;
             IdRun::join_all(issuer.draw(count).await?.into_iter().map(IdRun::one))
@@ -88,6 +98,9 @@ impl IssueIds {
             if as_ranges && !self.issuer.is_reservable(namespace).await? {
                 return Err(IssueError::NotReservable);
             }
+            // The higher limit for ranges assumes that many IDs fit into a few ranges. Scrambled IDs aren't adjacent,
+            // so each needs its own range. The first check couldn't cover this: looking a namespace up can create it
+            // from its pattern, which must not happen before the sender's rights are checked.
             if as_ranges && matches!(self.issuer.shape(namespace).await?, Some(Shape::Scrambled { .. })) {
                 check(sender, namespace, count, MAX_COUNT)?;
             }
@@ -97,7 +110,8 @@ impl IssueIds {
         Ok(runs)
     }
 
-    /// Issues `count` consecutive IDs, and returns the last one.
+    /// Issues `count` consecutive IDs, and returns the last one, as Redis's `INCRBY` does. The client infers the other
+    /// IDs from that one, so a namespace whose IDs aren't consecutive allows only a `count` of 1.
     pub async fn increment(&self, sender: &Identity, namespace: &NamespaceName, count: u64) -> Result<u64, IssueError> {
         if count == 1
             && let Some(id) = self.next_from_memory(sender, namespace)
@@ -123,12 +137,15 @@ impl IssueIds {
     /// Issues one ID if that needs no waiting. Otherwise, it has no effect, and [`Self::increment`] waits or refuses.
     pub fn next_from_memory(&self, sender: &Identity, namespace: &NamespaceName) -> Option<u64> {
         let mut id = [0];
-        self.fill_from_memory(sender, namespace, &mut id).map(|()| id[0])
+        self.fill_from_memory(sender, namespace, &mut id)?;
+        Some(id[0])
     }
 
     /// Like [`Self::next_from_memory`], for all of `ids` or none.
     pub fn fill_from_memory(&self, sender: &Identity, namespace: &NamespaceName, ids: &mut [u64]) -> Option<()> {
-        check(sender, namespace, 1, 1).ok().filter(|()| !namespace.is_snowflake())?;
+        if check(sender, namespace, 1, 1).is_err() || namespace.is_snowflake() {
+            return None;
+        }
         self.issuer.issue_reserved(namespace, ids)?;
         self.count(sender, namespace, ids.len() as u64);
         Some(())
@@ -152,8 +169,8 @@ impl IssueIds {
         Ok(self.issuer.prepare(namespace).await?)
     }
 
-    /// Like [`Self::prepare`], but an unused namespace of a pattern then continues above `seed`. It skips at most as many
-    /// IDs as `sender` could take with one increment.
+    /// Like [`Self::prepare`], but an unused namespace of a pattern then continues above `seed`. It skips at most as
+    /// many IDs as `sender` could take with one increment.
     pub async fn seed(&self, sender: &Identity, namespace: &NamespaceName, seed: u64) -> Result<(), IssueError> {
         if namespace.is_snowflake() {
             return self.prepare(sender, namespace).await;
@@ -167,6 +184,7 @@ impl IssueIds {
     }
 }
 
+/// Checks that `sender` may use the namespace, and that `count` is between 1 and `most`.
 fn check(sender: &Identity, namespace: &NamespaceName, count: u64, most: u64) -> Result<(), IssueError> {
     if namespace.is_links() {
         return Err(IssueError::OwnNamespace);
