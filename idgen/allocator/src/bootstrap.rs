@@ -1,10 +1,12 @@
 //! Decides whether an empty node may found a cluster.
 //!
-//! **Invariant: a majority never forgets its data because a data directory was lost.** An empty node founds a cluster
-//! only if it was told to, and all its peers are empty as well and were told to found the same cluster. It also joins a
-//! cluster that a peer has already founded, if the founders include this node with the incarnation of this data
-//! directory. A directory that is empty because its volume was lost has another incarnation, so it is refused. The
-//! tests below and `node/sim` check this.
+//! A node can't tell its first start from a start after its volume was lost, and `--bootstrap` often stays in its
+//! command line. So it asks all its peers, and founds a cluster only if each of them is empty as well and was told to
+//! found the same one. The founders are identified by the *incarnations* of their data directories, which are random. A
+//! directory that replaces a lost one has another incarnation, so it can't take a founder's place.
+//!
+//! **Invariant: a majority never forgets its data because a data directory was lost.**
+//! `docs/contributing/adr/0004-group-identity.md` has the reasons.
 
 use std::collections::BTreeMap;
 
@@ -59,7 +61,8 @@ pub(super) fn decide(
     if missing.is_empty() { Decision::Found(Cluster::founded_by(founders)) } else { Decision::Wait(missing.join("; ")) }
 }
 
-/// Checks one peer's answer. The error is the decision that follows from it.
+/// Checks one peer's answer. `Ok` means that the peer is empty and wants to found the same cluster. Any other answer
+/// leads to a decision of its own, which is returned as the error, even if it is [`Decision::Found`].
 fn check_answer(
     me: &Identity,
     peers: &BTreeMap<NodeId, String>,
@@ -73,19 +76,25 @@ fn check_answer(
         )));
     }
     if let Some(cluster_id) = &hello.cluster_id {
-        let founders = hello.founders.clone().filter(|founders| {
-            founders.keys().eq(peers.keys())
-                && founders.get(&me.node_id).is_some_and(|mine| mine.incarnation == me.incarnation)
-        });
-        return Err(match founders.map(Cluster::founded_by).filter(|cluster| *cluster.id == **cluster_id) {
-            Some(cluster) => Decision::Found(cluster),
-            None => Decision::Refuse(format!(
-                "node {node_id} at {address} already belongs to cluster {cluster_id}, which doesn't know this empty data \
-                 directory: if its volume was lost, run `stint cluster remove {}`, start this node with a --node-id that \
-                 was never used and without --bootstrap, and run `stint cluster add NODE_ID=HOST:PORT`",
-                me.node_id
-            )),
-        });
+        // The founders don't decide at the same moment. The peer may have heard from all of them, including this node,
+        // and founded the cluster while this node was still waiting for another answer. This node is then a founder
+        // already, and only has to learn it. That is safe, because a directory takes no part in Raft before it has
+        // stored its cluster, so this one has no vote or entry to forget. The incarnation tells this case from a volume
+        // that was lost.
+        if let Some(founders) = &hello.founders {
+            let has_same_peers = founders.keys().eq(peers.keys());
+            let is_founder = founders.get(&me.node_id).is_some_and(|mine| mine.incarnation == me.incarnation);
+            let cluster = Cluster::founded_by(founders.clone());
+            if has_same_peers && is_founder && *cluster.id == **cluster_id {
+                return Err(Decision::Found(cluster));
+            }
+        }
+        return Err(Decision::Refuse(format!(
+            "node {node_id} at {address} already belongs to cluster {cluster_id}, which doesn't know this empty data \
+             directory: if its volume was lost, run `stint cluster remove {}`, start this node with a --node-id that \
+             was never used and without --bootstrap, and run `stint cluster add NODE_ID=HOST:PORT`",
+            me.node_id
+        )));
     }
     match &hello.bootstrapping {
         None => {

@@ -1,9 +1,12 @@
-//! The client side: two HTTP/2 connections to one address. Small calls share one, and [`large`] calls the other. Each
-//! is opened when it is first needed, and again after it was lost.
+//! A channel sends calls to one address over HTTP/2. Nodes use it to call members, and members to call each other. It
+//! never retries a call.
 //!
-//! Guarantees: a small call ends by its deadline. If the server no longer answers, for example after a network cut, the
-//! connection and its small calls end within a second or so, however long they may take. An error says whether the
-//! call may have had an effect.
+//! It has two connections: small calls share one, and [`large`] calls the other, so that no heartbeat or request for
+//! IDs waits behind a snapshot. Each connection is opened when it is first needed, and again after it was lost. While a
+//! call waits, pings check that the server is still there, because TCP would take minutes to notice a cut network.
+//!
+//! Guarantees: a small call ends by its deadline. If the server no longer answers, the connection and its small calls
+//! end within a second or so, however long they may take. An error says whether the call may have had an effect.
 
 mod cork;
 mod large;
@@ -195,7 +198,8 @@ impl Channel {
         within: Duration,
         hopeless: impl Future<Output = ()>,
     ) -> Result<Response<Bytes>, CallError> {
-        let (began, kind) = (Instant::now(), ConnectionKind::of(path, &body));
+        let began = Instant::now();
+        let kind = ConnectionKind::of(path, &body);
         let (head, body) = tokio::select! {
             biased;
             answer = self.begin(path, headers, body, within) => answer?.into_parts(),
@@ -253,6 +257,7 @@ impl Channel {
     fn current_dial(&self, kind: ConnectionKind) -> DialOutcome {
         let mut last = if kind == ConnectionKind::Small { &self.slots.small } else { &self.slots.large }.lock();
         let is_usable = |dial: &&DialOutcome| match &*dial.borrow() {
+            // The attempt is still in progress, unless its task was dropped, which closes the watch channel.
             None => dial.has_changed().is_ok(),
             Some(outcome) => outcome.as_ref().is_ok_and(|sender| !sender.is_closed()),
         };

@@ -128,5 +128,5 @@ impl Cluster {
 pub fn free_bytes(dir: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     // Some file systems report no size.
-    (disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))
+    if disk.f_blocks > 0 { Some(disk.f_bavail.saturating_mul(disk.f_frsize)) } else { None }
 }

@@ -69,14 +69,20 @@ impl Elections {
     /// Whether this member, which is in `term`, may ask for pre-votes now.
     pub(crate) fn may_stand(&self, term: u64) -> bool {
         let working_term = self.state.read(|replica| replica.last_applied.map_or(0, |id| id.leader_id.term));
-        let (mut backoff, write_time) = (self.backoff.lock(), self.disk.write_time());
+        let mut backoff = self.backoff.lock();
+        let write_time = self.disk.write_time();
         self.log_if_frequent(term, write_time);
         backoff.update(term, working_term, write_time);
-        if self.split_term.lock().take() == Some(term) && term > working_term {
+        // If this term has had a stronger rival but no working leader, the vote was probably split. The rival's head
+        // start is added only once, so the term is taken out.
+        let split_term = self.split_term.lock().take();
+        if split_term == Some(term) && term > working_term {
             let delay = self.round_trip.scale(RIVAL_HEAD_START) + write_time.min(STALLED_AFTER) * WRITES_PER_HAND_OVER;
             backoff.until = backoff.until.map(|until| until + delay);
         }
-        backoff.until.is_none_or(|until| Instant::now() >= until) && self.disk.waiting() <= STALLED_AFTER
+        let has_waited = backoff.until.is_none_or(|until| Instant::now() >= until);
+        // A member whose disk hangs couldn't even write its own vote.
+        has_waited && self.disk.waiting() <= STALLED_AFTER
     }
 
     /// Lets a rival candidate of `term` go first in the next election. With slow disks, the vote would otherwise often
@@ -108,13 +114,24 @@ impl Elections {
 impl Recent {
     /// The number of elections up to `term`, if they are frequent. The count then starts again.
     fn frequent(&mut self, term: u64) -> Option<u64> {
-        self.0.take_if(|(_, since)| since.elapsed() > FREQUENT.1);
-        let elections = term.saturating_sub(self.0.get_or_insert((term, Instant::now())).0);
-        self.0.take_if(|_| elections >= FREQUENT.0).map(|_| elections)
+        let (limit, period) = FREQUENT;
+        if self.0.is_some_and(|(_, since)| since.elapsed() > period) {
+            self.0 = None;
+        }
+        let (first_term, _) = *self.0.get_or_insert((term, Instant::now()));
+        let elections = term.saturating_sub(first_term);
+        if elections < limit {
+            return None;
+        }
+        self.0 = None;
+        Some(elections)
     }
 }
 
 impl Backoff {
+    /// Called at each election timeout. A leader that has committed an entry resets the backoff. A higher `term`
+    /// without such a leader means that an election has begun, and may still be waiting for the disks. It gets one
+    /// pause, which further timeouts in the same term don't extend.
     fn update(&mut self, term: u64, working_term: u64, write_time: Duration) {
         if working_term > self.working_term {
             *self = Self { term: working_term, working_term, ..Self::default() };

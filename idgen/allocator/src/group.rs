@@ -130,8 +130,8 @@ pub struct Group {
     missed_answers: Mutex<MissedAnswers>,
     /// For each lagging member: its last replicated entry, and since when it has made no progress.
     behind: Mutex<BTreeMap<NodeId, (Option<LogId>, Instant)>>,
-    /// After a rollback of the log, the leader skips the IDs that lost entries may have granted. This is the timestamp
-    /// of the latest lost entry handled so far. The lock is held during the skip.
+    /// The timestamp of the latest lost entry for which this member has skipped IDs: see [`Group::check_for_rollback`].
+    /// The lock is held during the skip.
     skipped_to_ms: tokio::sync::Mutex<u64>,
     /// The calls with commands that this member hasn't answered yet. It is closed before the member stops.
     open_calls: TaskTracker,

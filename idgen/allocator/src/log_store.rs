@@ -1,7 +1,14 @@
-//! The Raft log in a redb file: votes, entries, and the snapshot.
+//! Stores a member's Raft log, its vote and its snapshot in a redb file.
 //!
-//! Guarantees: all writes go through one ordered queue to one thread, which commits all waiting writes together
-//! (group commit). A write is acknowledged only once it is on disk. Readers see an entry as soon as it is in the queue.
+//! All writes go through one ordered queue to one thread (`writer`), which commits all waiting writes together (group
+//! commit). Meanwhile, readers get the newest entries from memory (`view`), so the leader can replicate an entry while
+//! it is still writing it.
+//!
+//! Raft trusts a disk to keep what it has confirmed. Two small files beside the log check this at each start: the
+//! `receipt` reveals a log that has lost its last commits, and the `copy_marker` reveals a restored backup.
+//!
+//! Guarantees: writes reach the disk in the order in which they were made, and are acknowledged only once they are
+//! there. Readers see an entry as soon as it is in the queue.
 
 mod copy_marker;
 mod damage_check;
@@ -70,7 +77,8 @@ impl LogStore {
         dir: Option<&Path>,
         options: &GroupOptions,
     ) -> Result<Storage<Self>, StoreError> {
-        let (disk, (ended, on_end)) = (Arc::new(disk), oneshot::channel());
+        let disk = Arc::new(disk);
+        let (ended, on_end) = oneshot::channel();
         let Recovered { vote, committed, purged, last, .. } = found;
         let shared = Arc::new(Shared {
             view: Mutex::new(View { vote, committed, purged, last, ..View::default() }),
@@ -84,12 +92,15 @@ impl LogStore {
         });
         let queue = writer::start(Arc::clone(&shared), disk, ended).map_err(StoreError::Thread)?;
         let log = Self { shared, queue };
-        let (snapshots, disk) = (Arc::new(log.clone()), Arc::new(log.clone()));
+        let snapshots = Arc::new(log.clone());
+        let disk = Arc::new(log.clone());
         Ok(Storage { log, snapshots, disk, identity: found.identity })
     }
 
-    /// Changes the marker file that detects restored backups. The lock is held until the change ends, even if the
-    /// caller gives up.
+    /// Changes the marker file that detects restored backups.
+    ///
+    /// The blocking task owns the lock, because it runs on even if the caller gives up. Otherwise an abandoned renewal
+    /// could overlap with the next change, and bring back a marker that this change has removed.
     async fn change_mark(&self, change: fn(&Path) -> io::Result<()>) -> io::Result<()> {
         let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
         let marking = Arc::clone(&self.shared.marking).lock_owned().await;

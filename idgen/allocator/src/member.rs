@@ -129,7 +129,8 @@ impl AllocatorMember {
     /// This node's answer to a hello call. `theirs` is the caller's last applied entry, to detect diverged logs.
     pub(super) fn hello(&self, theirs: Option<Position>) -> Hello {
         let cluster = self.group().map(|group| group.cluster()).or(self.identity.cluster.as_ref());
-        let bootstrapping = (cluster.is_none() && self.options.bootstrap).then(|| self.options.peers.clone());
+        let is_founding = cluster.is_none() && self.options.bootstrap;
+        let bootstrapping = if is_founding { Some(self.options.peers.clone()) } else { None };
         Hello {
             node_id: self.identity.node_id,
             incarnation: self.identity.incarnation.clone(),

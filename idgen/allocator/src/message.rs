@@ -85,7 +85,8 @@ impl Candidacy {
     pub(super) fn request_to(self, own: Vote) -> VoteRequest<TypeConfig> {
         let Self { vote, last_log_id, is_transfer } = self;
         let is_next_term = own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
-        VoteRequest { vote, last_log_id, leadership_transfer_from: (is_transfer && is_next_term).then_some(own) }
+        let leadership_transfer_from = if is_transfer && is_next_term { Some(own) } else { None };
+        VoteRequest { vote, last_log_id, leadership_transfer_from }
     }
 }
 

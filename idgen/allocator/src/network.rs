@@ -217,7 +217,7 @@ impl Peer {
     /// Calls the member, and returns its answer as soon as that begins. `None` if it gives none, or refuses.
     pub(crate) async fn stream(&self, path: &'static str, body: Bytes, within: Duration) -> Option<Incoming> {
         let answer = self.channel.begin(path, self.headers.clone(), body, within).await.ok()?;
-        (answer.status() == StatusCode::OK).then(|| answer.into_body())
+        if answer.status() == StatusCode::OK { Some(answer.into_body()) } else { None }
     }
 
     /// Whether the member has already acknowledged the request's `prev_log_id` in the same term.

@@ -1,8 +1,12 @@
-//! The last entries that a member has applied, to check whether its log has an entry that a node or another member has
-//! seen.
+//! Remembers the last entries that a member has applied, so that it can check whether its log has an entry that a node
+//! or another member has seen. `group::rollback` acts on the result.
 //!
-//! After a rollback, the log grows again with the same terms and indexes. So an entry is also identified by the state
-//! after it was applied.
+//! In Raft, a term and an index identify an entry. That is no longer true after a rollback, because the log then grows
+//! again with the same terms and indexes. So a [`Position`] also contains three values of the state after the entry,
+//! which serve as its fingerprint.
+//!
+//! The positions are kept only in memory. After a restart, a member collects them again while it applies the entries
+//! that follow its snapshot.
 
 use std::collections::VecDeque;
 
@@ -14,7 +18,8 @@ use crate::types::LogId;
 
 /// The header with the leader's [`Progress`]. In a node's call, it is the last one that the node has received.
 const POSITION: &str = "stint-position";
-/// How many entries are remembered: half a minute at the highest rate. Nodes call once a second.
+/// How many entries are remembered. They last for half a minute at the highest rate of commits, and a node renews its
+/// position once a second.
 const KEPT: usize = 1 << 16;
 
 /// Identifies a committed log entry, by its index and term and by the state after it.
@@ -37,7 +42,8 @@ pub(crate) struct Progress {
     pub(crate) from_memory: u64,
 }
 
-/// The last applied entries, the oldest first.
+/// The positions of the last applied entries, the oldest first. Their indexes have a gap where the member has installed
+/// a snapshot from the leader.
 #[derive(Debug, Default)]
 pub(crate) struct RecentEntries(VecDeque<Position>);
 
@@ -94,11 +100,21 @@ impl RecentEntries {
     /// the timestamp of the last entry that can precede `seen`, or 0 if that entry is forgotten.
     pub(crate) fn lacks_since_ms(&self, seen: Position) -> Option<u64> {
         let at = self.0.partition_point(|applied| applied.index < seen.index);
-        if self.0.get(at).is_some_and(|applied| *applied == seen || applied.index > seen.index) {
-            return None;
+        if let Some(applied) = self.0.get(at) {
+            // A higher index means that the log has passed `seen`, but that its position isn't remembered: it is too
+            // old, or was part of a snapshot. So there is nothing to compare. That is normal for a node that was cut
+            // off for a while, and must not cost a skip of billions of IDs. The price is that a rollback goes unnoticed
+            // if the log has grown this far again before any node reports it.
+            let is_forgotten = applied.index > seen.index;
+            if is_forgotten || *applied == seen {
+                return None;
+            }
         }
-        let mut earlier = self.0.range(..at).rev().map(|applied| applied.clock_ms);
-        Some(earlier.find(|clock_ms| *clock_ms <= seen.clock_ms).unwrap_or(0))
+        // The log ends before `seen`, or has another entry in its place. The entries just before that place may have
+        // been written after the rollback, and counting from them would make the loss seem shorter than it is. Their
+        // timestamps give them away, because they are later than that of `seen`.
+        let last_before_loss = self.0.range(..at).rev().find(|applied| applied.clock_ms <= seen.clock_ms);
+        Some(last_before_loss.map_or(0, |applied| applied.clock_ms))
     }
 }
 

@@ -1,9 +1,12 @@
-//! The client of the allocators. It sends a call to one member after the other until one answers, for some seconds at
-//! most. Members don't repeat calls.
+//! The client with which nodes and the command line call the allocators.
+//!
+//! It sends a call to one member after the other until one answers, for some seconds at most (`attempts`). Only the
+//! client retries: a follower forwards a call to the leader once, and never repeats it. The headers of each answer tell
+//! the client who leads, who the voters are, and how far the log has come. The client sends that position back with its
+//! next call, so that the group can detect a rollback.
 //!
 //! Guarantees: the result is "unknown" whenever one of the attempts may have had an effect. After its first contact
-//! with a cluster, the client accepts no other cluster. It tells the group the last entry that it has seen, so that the
-//! group notices a rollback.
+//! with a cluster, the client accepts no other cluster, which would grant the same IDs again.
 
 mod admission;
 mod attempts;
@@ -124,7 +127,9 @@ impl RemoteAllocator {
     /// Checks the allocators once a second; never returns. Logs when they become unavailable and when they recover.
     /// This is also how the client learns of new members.
     pub async fn watch(&self) {
-        let (began, mut logged) = (Instant::now(), None);
+        let began = Instant::now();
+        // Whether the last line in the log said that the allocators are available. `None` before the first line.
+        let mut logged = None;
         loop {
             let (availability, ()) = tokio::join!(self.ask_for_leader(), self.check_admission());
             let may_be_starting = logged.is_none() && began.elapsed() < START_PATIENCE && !self.is_rejected();
@@ -209,8 +214,10 @@ impl RemoteAllocator {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
         }
         if let progress @ Some(_) = Progress::of_headers(answer.headers()) {
-            // Adopt the leader's progress even if it is below the progress that this call sent: the leader has then
-            // already handled the rollback.
+            // The leader has checked the progress that this call has `sent`, so its answer replaces that even if it is
+            // lower: the leader has then handled the rollback. Always keeping the higher one would report the same lost
+            // entry again and again. But if another answer has arrived meanwhile, the two may have overtaken each
+            // other, and the higher one stays until a leader has checked it.
             let mut seen = self.seen.lock();
             *seen = if *seen == sent { progress } else { progress.max(*seen) };
         }
@@ -306,7 +313,7 @@ impl Allocator for RemoteAllocator {
                     // An allocator with another secret doesn't say which group it belongs to.
                     Err(error) => error.refusal().is_some(),
                 };
-            runs.then(|| address.clone())
+            if runs { Some(address.clone()) } else { None }
         });
         join_all(asked).await.into_iter().flatten().collect()
     }
@@ -361,7 +368,8 @@ impl Allocator for RemoteAllocator {
         let request = json(&change);
         // Repeating a transfer without a target could transfer leadership twice.
         let is_repeatable = change != MemberChange::Transfer { to: None };
-        let (began, mut may_have_worked) = (Instant::now(), false);
+        let began = Instant::now();
+        let mut may_have_worked = false;
         loop {
             // A change may take a minute, so it is only sent to a member that has just answered a question.
             if let Err(NoAnswer { error, .. }) = self.ask(path::LEADER, Bytes::new(), CHANGE_PATIENCE).await {

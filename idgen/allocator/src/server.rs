@@ -1,4 +1,5 @@
-//! The server side: accepts connections, does the TLS handshake, and answers calls over HTTP/2.
+//! The allocator's RPC server. It accepts connections, does the TLS handshake, and serves HTTP/2 on each in a task of
+//! its own. `calls` answers the requests.
 
 mod calls;
 

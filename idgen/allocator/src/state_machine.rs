@@ -1,7 +1,11 @@
-//! Connects the allocators' state machine to openraft: applies committed entries and keeps snapshots.
+//! Connects the allocators' state machine to openraft. The rules for IDs are in [`State`]; this module feeds it the
+//! committed entries, and saves and restores its snapshots.
 //!
-//! Guarantees: applying an entry uses no clock, no randomness and no file. The state in memory is the last snapshot
-//! plus the entries after it. A snapshot is on disk before openraft may delete the entries that it covers.
+//! The state lives in memory. At a start, it is restored from the last snapshot, and openraft applies the entries after
+//! that again. Each applied entry is also shown to the audit, and its position is remembered to detect rollbacks.
+//!
+//! Guarantees: applying an entry uses no clock, no randomness and no file, so all members reach the same state. A
+//! snapshot is on disk before openraft may delete the entries that it covers.
 
 #[cfg(test)]
 mod tests;
@@ -115,8 +119,12 @@ impl StateMachine {
 impl Replica {
     fn restore(meta: &SnapshotMeta, state: &[u8]) -> io::Result<Self> {
         let state = State::decode(state).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-        let (last_applied, membership) = (meta.last_log_id, meta.last_membership.clone());
-        Ok(Self { state, last_applied, membership, last_commands: None })
+        Ok(Self {
+            state,
+            last_applied: meta.last_log_id,
+            membership: meta.last_membership.clone(),
+            last_commands: None,
+        })
     }
 
     fn apply(&mut self, entry: Entry, audit: &AuditLog) -> Applied {
@@ -153,6 +161,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let applied = self.replica.lock().apply(entry, &self.audit);
+            // This comes before the reply, so that the position that a node gets with its block includes that block's
+            // entry. With an earlier position, the node couldn't reveal that the entry was lost.
             self.remember_last_entry();
             if let Some(responder) = responder {
                 responder.send(applied);

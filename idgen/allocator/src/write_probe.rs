@@ -52,6 +52,6 @@ pub(crate) async fn tested_status(
     tested.paused = condition.paused;
     tested.shapes = condition.shapes;
     tested.compact = condition.compact;
-    tested.commit_error = commit_error.filter(|_| has_leader);
+    tested.commit_error = if has_leader { commit_error } else { None };
     Ok((status, tested))
 }

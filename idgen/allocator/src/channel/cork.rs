@@ -38,7 +38,8 @@ impl AsyncWrite for Corked {
         cx: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if !std::mem::replace(&mut self.has_yielded, true) {
+        if !self.has_yielded {
+            self.has_yielded = true;
             ready!(pin!(tokio::task::yield_now()).poll(cx));
         }
         let written = ready!(Pin::new(&mut self.stream).poll_write_vectored(cx, parts));

@@ -1,4 +1,6 @@
-//! Takes a command to the leader's proposer, on this member or through one further call.
+//! Takes a command to the leader's proposer. A follower forwards the command to the leader, once. The leader first
+//! checks the position that the node has sent for a rollback, then proposes the command, and returns its own progress
+//! with the reply.
 
 use bytes::Bytes;
 use http::Response;
@@ -38,9 +40,10 @@ impl Group {
             Command::Repair => self.proposer.skip_for(Loss::Unknown).await,
             Command::ResetTime => {
                 self.poller.ask().await;
-                let agreed = self.poller.time().filter(|time| time.is_agreed);
-                agreed
-                    .ok_or_else(|| CoordinationError::unavailable("the members' clocks differ: correct them first"))?;
+                let clocks_agree = self.poller.time().is_some_and(|time| time.is_agreed);
+                if !clocks_agree {
+                    return Err(CoordinationError::unavailable("the members' clocks differ: correct them first"));
+                }
                 command
             }
             command => command,
@@ -84,8 +87,13 @@ impl Group {
 
     /// Admits a call with commands. [`Self::finish_commands`] waits until the token is dropped.
     pub(crate) fn open_call(&self) -> Result<TaskTrackerToken, Refusal> {
-        let token = Some(self.open_calls.token()).filter(|_| !self.open_calls.is_closed());
-        token.ok_or_else(|| Refusal::new(RefusalKind::Unavailable, "this member is stopping"))
+        // Take the token before the check. In the other order, `finish_commands` could close the tracker in between,
+        // find no open call, and return while this one is admitted.
+        let token = self.open_calls.token();
+        if self.open_calls.is_closed() {
+            return Err(Refusal::new(RefusalKind::Unavailable, "this member is stopping"));
+        }
+        Ok(token)
     }
 
     /// Refuses further commands from the network, and answers the open ones. Call this before the member's connections

@@ -1,5 +1,8 @@
-//! Replaces a leader that sends heartbeats but can't serve. If its disk hangs, it hands over. If the others can't
-//! connect to it, they stop following it.
+//! Replaces a leader that sends heartbeats but can't serve.
+//!
+//! Raft elects a new leader only when the heartbeats stop, and two faults don't stop them. If the leader's disk hangs,
+//! the leader notices that itself, and transfers the leadership to a member with a faster disk. If the others can't
+//! connect to the leader although its own calls reach them, they refuse its heartbeats, and so cause an election.
 //!
 //! Guarantees: the leader writes nothing to hand over. It is replaced only if the healthy members are a majority
 //! without it, so a stall of shared storage causes neither an election nor an exit.
@@ -36,10 +39,16 @@ impl Group {
 
     /// The successor of this member, if it leads and its disk hangs.
     async fn better_leader(&self) -> Option<NodeId> {
-        self.leader().filter(|leader| *leader == self.identity.node_id)?;
-        let waiting = Some(self.disk.waiting()).filter(|waiting| *waiting > STALLED_AFTER)?;
+        if self.leader() != Some(self.identity.node_id) {
+            return None;
+        }
+        let waiting = self.disk.waiting();
+        if waiting <= STALLED_AFTER {
+            return None;
+        }
         let answers = self.poller.ask().await;
-        // A member without lag has written the entries for which this disk is still waiting.
+        // A member without lag has written the entries for which this disk is still waiting. The successor must win
+        // without this member, which can't write its vote. So the faster members must be a majority.
         let faster = self.others(|hello| self.lag(hello.node_id) == 0 && hello.write_time * 2 < waiting);
         let can_win = |candidate: &NodeId| {
             let Some(Some(hello)) = answers.get(candidate) else { return false };

@@ -33,7 +33,8 @@ impl Group {
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.current_leader.filter(|_| self.is_led(&metrics))
+        let leader = metrics.current_leader?;
+        if self.is_led(&metrics) { Some(leader) } else { None }
     }
 
     /// The last known leader, if it is another member.

@@ -1,14 +1,20 @@
-//! Commits the leader's commands in batches: those that arrive while an entry is being committed wait, and share the
-//! next entry. A batch whose IDs are all in [`Windows`] needs no entry.
+//! The proposer turns the commands that reach the leader into log entries, and gives each caller its reply.
+//!
+//! Callers put their commands into a queue. A single task takes all that are waiting as one batch, commits the batch as
+//! one entry, and repeats this until the queue is empty. Before it appends a batch, it passes it through four steps:
+//!
+//! 1. [`Overwrites`] refuses changes of settings that are based on an outdated value.
+//! 2. If log entries may have been lost, [`losses`] first commits a skip of the IDs that they may have granted.
+//! 3. [`Windows`] removes the requests for ordered IDs that the leader can answer from its memory.
+//! 4. The rate limit ([`Pace`]) removes the commands that would grant more IDs than a restore skips.
 //!
 //! There is no timer: if no entry is in progress, a command is proposed immediately. Only one entry is in progress at a
 //! time. A second one could be written while the first is replicated, but each would contain half as many commands, and
-//! an entry costs far more than a command.
+//! an entry costs far more than a command. The steps above also rely on this, because they read the applied state,
+//! which must contain all earlier batches.
 //!
 //! Guarantees: a command is proposed at most once, and fails as "not appended" only if it can't have been appended.
-//! Every caller has a deadline, and a disk that fails or hangs causes an error. Before the first command after all
-//! members were down, the leader skips the IDs that may be missing from their data. It proposes no command that
-//! would grant more IDs than a restore skips.
+//! Every caller has a deadline, and a disk that fails or hangs causes an error.
 
 mod backlog;
 mod failure;
@@ -142,11 +148,13 @@ impl Proposer {
             // Every entry answers all its commands, unless the runtime has ended.
             return answer.unwrap_or(Err(Failure::Unknown(ProposalError::Stopped)));
         }
-        let waits = self.queue.lock().withdraw(ticket);
+        // The time is up. Commands that are still in the queue can be withdrawn, and then certainly have no effect.
+        // Those that are already in a batch may be committed at any later time, so their outcome is unknown.
+        let is_withdrawn = self.queue.lock().withdraw(ticket);
         let error = ProposalError::Deadline(self.submit_timeout);
         // Called only to log an error if a stalled disk caused the timeout.
         let _ = self.check_disk();
-        Err(if waits { Failure::NotAppended(error) } else { Failure::Unknown(error) })
+        Err(if is_withdrawn { Failure::NotAppended(error) } else { Failure::Unknown(error) })
     }
 
     /// Whether a write or an entry has been waiting for longer than any command may.
@@ -181,8 +189,9 @@ impl Proposer {
         precondition: Option<Precondition>,
         commands: Vec<Command>,
     ) -> Result<(u64, oneshot::Receiver<Answer>), Failure> {
-        // A member that doesn't lead refuses the command immediately.
         self.check_leading()?;
+        // Raft commits entries in order. If an earlier entry has been stuck for a whole timeout, this command would
+        // most likely wait for its own timeout too, so the caller gets the error now.
         let age = self.uncommitted_for();
         if age > self.submit_timeout {
             return Err(Failure::NotAppended(ProposalError::Uncommitted(age)));
@@ -221,6 +230,8 @@ impl Proposer {
                 }
             }
             let committed = self.commit_while_leading(term, commands).await;
+            // Refusals are sent only after the commit, because the conflicting change may be in this very batch. The
+            // refused caller needs the value that this change has written, to base its next attempt on it.
             for (caller, setting) in outdated {
                 let current = self.state.read(|replica| setting.value_in(&replica.state)).unwrap_or(setting);
                 drop(caller.send(Ok(vec![Reply::Refused(Refusal::SettingChanged(current))])));
@@ -245,14 +256,22 @@ impl Proposer {
     /// Checks the precondition of a call: see [`Overwrites::admit`].
     fn admit(&self, Waiting { commands, precondition, .. }: &Waiting) -> Result<(), Setting> {
         self.state.read(|replica| {
-            let Some(last) = replica.last_applied.map(|id| Position::after(id, &replica.state)) else { return Ok(()) };
+            let Some(last_applied) = replica.last_applied else { return Ok(()) };
+            let last = Position::after(last_applied, &replica.state);
             let mut overwrites = self.overwrites.lock();
-            commands.iter().try_for_each(|it| overwrites.admit(&replica.state, last, it, precondition.as_ref()))
+            for command in commands {
+                overwrites.admit(&replica.state, last, command, precondition.as_ref())?;
+            }
+            Ok(())
         })
     }
 
-    /// Waits for an entry as long as its term lasts, even after its callers have given up. A later entry couldn't be
-    /// committed any sooner, and would be planned from a state that lacks this one.
+    /// Commits a batch, and waits for its entry as long as the term lasts, even after all its callers have given up.
+    ///
+    /// Moving on to the next batch would gain nothing, because Raft can't commit a later entry before this one. It
+    /// would also do harm: the next batch would be planned from a state that lacks this entry. For example, while the
+    /// followers' disks hang, each retry of a request would append another refill of the same window, and all those IDs
+    /// would become a gap.
     async fn commit_while_leading(&self, term: Option<u64>, commands: Vec<Command>) -> Answer {
         // Catch a panic, so that later commands don't wait forever.
         let mut committing = pin!(AssertUnwindSafe(self.commit(term, commands)).catch_unwind());
@@ -283,17 +302,25 @@ impl Proposer {
         }
         self.skip_lost_ids().await?;
         let (term, at_ms) = self.stamp(commands.contains(&Command::ResetTime))?;
+        // The batch's preconditions were checked in the term `admitted_in`. If this member has lost the leadership and
+        // won it again since, another leader may have changed the settings in between.
         if admitted_in != Some(term) {
             return Err(Failure::NotAppended(ProposalError::Unconfirmed));
         }
         self.guard_creations(&mut commands);
+        // The windows come before the rate limit, because they enlarge commands. The rate limit must count all IDs that
+        // an entry takes, or a restore could skip too few.
         let plan = self.state.read(|replica| self.windows.lock().plan(term, &replica.state, &mut commands));
         let held_back = self.hold_back(term, &mut commands);
-        // An entry that is committed in this term confirms the leadership too.
+        // A leader that was replaced without noticing it still has its windows, and their IDs are lower than those that
+        // the new leader has issued meanwhile. So no ID may leave a window until a majority has confirmed this leader.
+        // An entry that is committed in this term does that. A batch without an entry needs a round of heartbeats.
         if commands.is_empty() && plan.needs_confirmation() {
             self.confirm(term).await?;
         }
         let committed = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
+        // Put the replies back into the order of the batch: first fill in those of the commands that the rate limit has
+        // removed, and then those from the windows.
         let mut committed = committed.into_iter();
         let replies = held_back.into_iter().filter_map(|reply| reply.or_else(|| committed.next()));
         Ok(self.windows.lock().answer(&plan, replies))
@@ -381,7 +408,7 @@ impl Proposer {
         // A leader's term begins with an entry of its own. Until that is applied, the clock in the state may be behind
         // the timestamps of an earlier leader.
         let applied_term = self.state.read(|replica| replica.last_applied.as_ref().map(|id| id.leader_id.term));
-        (applied_term == Some(term)).then_some(term)
+        if applied_term == Some(term) { Some(term) } else { None }
     }
 
     fn check_leading(&self) -> Result<u64, Failure> {
@@ -404,7 +431,8 @@ impl Proposer {
             self.stamps.reset();
             return Ok((term, time.unix_ms));
         }
-        Ok((term, self.stamps.next(term, time, self.state.read(|replica| replica.state.clock_ms()))))
+        let last_ms = self.state.read(|replica| replica.state.clock_ms());
+        Ok((term, self.stamps.next(term, time, last_ms)))
     }
 
     /// Answers all waiting commands, and waits for the entry in progress. Called after openraft has stopped.
@@ -420,7 +448,6 @@ impl Proposer {
     }
 }
 
-/// Sends the failure to all these callers.
 fn answer_all(answers: impl IntoIterator<Item = oneshot::Sender<Answer>>, failure: &Failure) {
     for answer in answers {
         drop(answer.send(Err(failure.clone())));

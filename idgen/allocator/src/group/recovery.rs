@@ -1,13 +1,20 @@
 //! Keeps a member whose data is a copy, or whose log was rolled back, out of quorums until that is safe.
 //!
-//! **Invariant: a member that may have forgotten entries or votes helps no leader that may lack them.** Such a member
-//! takes no part in Raft until it knows a *goal*: a term and an entry that are not before anything it has forgotten.
-//! From then on it follows no earlier term, and votes for no shorter log. There are two ways to a goal:
+//! Raft assumes that a member remembers what it has confirmed. Suppose that members 1 and 2 have committed a grant
+//! while member 3 was behind, and that member 2 then starts from a backup. Members 2 and 3 are a majority, and neither
+//! has the grant. They could elect a leader that grants the same IDs again.
 //!
-//! - The others commit a command without it. Their leader has all committed entries, and the member catches up.
-//! - The others are too few for that. Then nobody knows what was committed, so all voters treat their data as a copy.
-//!   The goal is the best log among them, and its leader skips IDs as after a restore. This needs every voter, because
-//!   one that came later could overwrite the skip with a better log.
+//! So such a member is `Waiting`, and takes no part in Raft until it knows a *goal*: a term and an entry that are not
+//! before anything it has forgotten. From then on it follows no earlier term, and votes for no shorter log. There are
+//! two ways to a goal, and both end in the state `Whole`:
+//!
+//! - `CatchingUp`: the others commit a command without it. Their leader has all committed entries, and the member
+//!   replicates them.
+//! - `Restoring`: the others are too few for that. Then nobody knows what was committed, so all voters treat their data
+//!   as a copy. The goal is the best log among them, and its leader skips IDs as after a restore. This needs every
+//!   voter, because one that came later could overwrite the skip with a better log.
+//!
+//! **Invariant: a member that may have forgotten entries or votes helps no leader that may lack them.**
 
 use std::io;
 use std::time::Duration;
@@ -75,12 +82,17 @@ impl Group {
     pub(super) async fn recover(&self, answers: &Answers) -> io::Result<()> {
         let _marking = self.marking.lock().await;
         match self.recovery_state() {
+            // This member's data is intact, but it may have been behind: a majority could have committed entries
+            // without it, and some of that majority have now lost them. The rest are too few to commit anything, so the
+            // waiting members would wait forever. This member joins them, so that all can restore together.
             RecoveryState::Whole | RecoveryState::CatchingUp { .. } if self.too_many_wait(answers) => {
                 self.disk.mark_as_copy().await?;
                 self.distrust_data("too many other members have lost entries, which this one may lack too").await;
             }
             RecoveryState::Whole => {}
             RecoveryState::Waiting { own } => {
+                // If the leader has revealed the loss, the data still looks like the original. Without the mark, a
+                // restart would make the member trust it again.
                 self.disk.mark_as_copy().await?;
                 if let Some(goal) = self.best_copy(own, answers) {
                     self.proposer.restore_after(Some(goal.term));
@@ -119,8 +131,12 @@ impl Group {
     /// The end of the most complete log among the voters, with a new term. `None` unless all voters treat their data as
     /// possibly incomplete.
     fn best_copy(&self, own: LogEnd, answers: &Answers) -> Option<LogEnd> {
-        let (mut best, mut others) = (own, self.voters());
-        others.take(&self.identity.node_id)?;
+        let mut best = own;
+        let mut others = self.voters();
+        let is_voter = others.remove(&self.identity.node_id);
+        if !is_voter {
+            return None;
+        }
         for voter in others {
             let (RecoveryState::Waiting { own } | RecoveryState::Restoring { own, .. }) =
                 recovery_state_of(answers, voter)?
@@ -134,13 +150,19 @@ impl Group {
     }
 
     /// The end of the leader's log, after the leader has committed a no-op without this member.
+    ///
+    /// The leader's word alone wouldn't do: it may have been deposed, and lack the entries that this member has
+    /// forgotten. The commit proves that a majority without this member still follows it.
     async fn leaders_log(&self, answers: &Answers) -> Option<LogEnd> {
         let (node_id, member) = self.find_leader(answers).await?;
         let leader = self.peers.peer(node_id, &member);
         leader.call(path::SUBMIT, NO_CHANGE.encode(), self.proposer.submit_timeout).await.ok()?;
         let status = leader.call(path::STATUS, Vec::new(), self.scaled(LEADER_TIMEOUT)).await.ok()?;
         let ClusterStatus { leader, term, last_applied_index, .. } = serde_json::from_slice(&status).ok()?;
-        (leader == Some(node_id)).then_some(LogEnd { term, last: Some((term, last_applied_index?)) })
+        if leader != Some(node_id) {
+            return None;
+        }
+        Some(LogEnd { term, last: Some((term, last_applied_index?)) })
     }
 
     /// Asks the others for the leader, which may have joined after the end of this member's log.
@@ -167,13 +189,17 @@ impl Group {
         }
     }
 
+    /// Lets this member be a candidate only once its log has reached the goal. It would otherwise vote for itself, and
+    /// so for a log that is too short.
     async fn stand_for_election(&self, goal: LogEnd) {
-        self.raft.runtime_config().elect(self.log_end().await.is_some_and(|own| own.last >= goal.last));
+        let has_reached_goal = self.log_end().await.is_some_and(|own| own.last >= goal.last);
+        self.raft.runtime_config().elect(has_reached_goal);
     }
 
     async fn trust_data(&self) -> io::Result<()> {
-        // Entries can be applied before they are on this disk. This write changes nothing, but returns only after they
-        // are flushed.
+        // Entries can be applied before they are on this disk. If the data were marked as the original first, a power
+        // cut could leave a trusted log that ends before the goal. This write changes nothing, but it goes through the
+        // log's queue, so it returns only after all earlier entries are on disk.
         self.disk.join_cluster(self.cluster.clone()).await?;
         self.disk.mark_as_original().await?;
         self.proposer.restore_after(None);
@@ -194,6 +220,7 @@ fn recovery_state_of(answers: &Answers, node_id: NodeId) -> Option<RecoveryState
     Some(answers.get(&node_id)?.as_ref()?.recovery_state)
 }
 
+/// The term and the index of an entry, in the form that [`LogEnd`] has.
 fn pair(id: Option<LogId>) -> Option<(u64, u64)> {
     id.map(|id| (id.leader_id.term, id.index))
 }

@@ -1,8 +1,16 @@
-//! Notices that a majority of the members was rolled back, because a running node has seen an entry that the log lacks.
+//! Detects that a majority of the members was rolled back, for example to snapshots of their volumes.
 //!
-//! Guarantees: the group skips IDs as after a restore before it answers that node's command. It does so once, however
-//! many nodes have seen lost entries. A member that still has those entries stops, because Raft never replaces an
-//! applied entry, and treats entries with the same term and index as identical.
+//! Such a group can't notice the loss by itself: its log is consistent, and only ends too early. But running nodes
+//! remember. With each answer, the leader sends the [`Position`] of its last entry, and the node sends that back with
+//! its next call. If the log lacks that entry, the leader skips IDs as after a restore. If no node has kept running,
+//! nothing here detects the rollback.
+//!
+//! Members also compare positions with each other, to find one that wasn't rolled back and still has the lost entries.
+//! That member must stop. Raft can't repair it, because Raft never replaces an applied entry, and treats entries with
+//! the same term and index as identical.
+//!
+//! Guarantees: the leader skips IDs before it answers the command of a node that has seen a lost entry. If the clocks
+//! are right, it does so once, however many nodes have seen lost entries.
 
 use stint_idgen::allocator::Loss;
 
@@ -34,21 +42,35 @@ impl Group {
         if self.lost_since_ms(seen).is_none() {
             return Ok(());
         }
+        // Many calls can report the same loss at once. The lock lets one of them skip, and makes the others wait until
+        // the skip is committed.
         let mut skipped_to_ms = self.skipped_to_ms.lock().await;
-        // Confirm leadership with a no-op first: a deposed leader also lacks entries, but can't commit.
+        // A missing entry doesn't prove a rollback yet: a follower or a deposed leader lacks entries too. Only the
+        // current leader can commit a no-op, and it has then applied all committed entries. So check again after that.
         self.propose(NO_CHANGE).await?;
-        let Some(since_ms) = self.lost_since_ms(seen).filter(|_| seen.clock_ms > *skipped_to_ms) else { return Ok(()) };
-        // The clocks may have been rolled back too.
+        let Some(since_ms) = self.lost_since_ms(seen) else { return Ok(()) };
+        // Normally the check above also ends the calls that come after the skip, because the skip has a later timestamp
+        // than the lost entry. But if the clocks were rolled back with the disks, the skip seems to be older. Without
+        // `skipped_to_ms`, each call that names a lost entry would then skip billions of IDs again.
+        if seen.clock_ms <= *skipped_to_ms {
+            return Ok(());
+        }
+        // The skip grows with the time since the loss began. If the group's time hasn't even passed the lost entry,
+        // that time can't be measured, and 0 asks for the largest skip.
         let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.clock_ms;
-        let skip = self.proposer.skip_for(Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } }).await;
+        let loss = Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } };
+        let skip = self.proposer.skip_for(loss).await;
         tracing::error!(?seen, "a node has seen entries that the allocators have lost: IDs and codes skip far ahead");
         self.proposer.propose(None, skip).await?;
         *skipped_to_ms = seen.clock_ms;
         Ok(())
     }
 
-    /// Fails if this member's log has diverged from another member's, unless this member's history wins. The history
-    /// with the later restore wins, or else the majority's history.
+    /// Fails if this member's log has diverged from another member's, unless this member's history wins.
+    ///
+    /// The history with the later restore wins, because its skip covers the IDs that the other one has granted. If no
+    /// restore explains the difference, neither side has skipped anything, and IDs may have been repeated. The majority
+    /// then continues, and the others stop with advice for the operator.
     pub(super) fn check_history(&self, answers: &Answers) -> Result<(), OtherHistory> {
         let answered = || answers.iter().filter_map(|(node_id, hello)| Some((node_id, hello.as_ref()?)));
         let voters = self.voters();
@@ -69,7 +91,7 @@ impl Group {
         Ok(())
     }
 
-    /// How far this member has come as the leader.
+    /// The progress that this member reports to nodes while it leads.
     pub(super) fn progress(&self) -> Option<Progress> {
         let position = self.state.recent_entries().last()?;
         Some(Progress { position, from_memory: self.proposer.windows.lock().answered_in(position.term) })
@@ -79,6 +101,7 @@ impl Group {
     /// restore has already skipped their IDs.
     fn lost_since_ms(&self, seen: Position) -> Option<u64> {
         let since_ms = self.state.recent_entries().lacks_since_ms(seen)?;
-        (self.state.read(|replica| replica.state.restored_at_ms()) < seen.clock_ms).then_some(since_ms)
+        let restored_at_ms = self.state.read(|replica| replica.state.restored_at_ms());
+        if restored_at_ms < seen.clock_ms { Some(since_ms) } else { None }
     }
 }

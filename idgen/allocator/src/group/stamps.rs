@@ -41,7 +41,8 @@ impl Stamps {
     /// Records the time that most members' clocks show. Returns whether they have agreed for [`STEADY_FOR`] without a
     /// jump, so that log timestamps may catch up with them in one step.
     pub(super) fn observe(&self, time: Option<MajorityTime>) -> bool {
-        let (now, mut steady) = (self.clock.monotonic(), self.steady_since.lock());
+        let now = self.clock.monotonic();
+        let mut steady = self.steady_since.lock();
         *steady = time.filter(|time| time.is_agreed).map(|time| {
             let has_not_jumped = |&(first_ms, since): &(u64, Duration)| {
                 let expected = Duration::from_millis(first_ms) + now.saturating_sub(since);
@@ -66,7 +67,7 @@ impl Stamps {
             stamper = Stamper::new(at_ms);
             at_ms = stamper.stamp(time.unix_ms, self.clock.monotonic());
         }
-        *current = is_kept.then_some((term, stamper));
+        *current = if is_kept { Some((term, stamper)) } else { None };
 
         let is_ahead = at_ms < time.unix_ms || self.clock.unix_ms() > at_ms + Condition::CLOCK_TOLERANCE_MS;
         self.refused.fetch_add(is_ahead.into(), Ordering::Relaxed);

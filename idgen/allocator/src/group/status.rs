@@ -56,15 +56,19 @@ impl Group {
 
     /// Like [`Self::confirmed_leader`], but answers without asking another member.
     pub(crate) async fn own_leader(&self, seen: Option<Progress>) -> (Option<NodeId>, Option<Progress>) {
-        let has_caught_up = self.check_for_rollback(seen).await.is_ok();
-        (self.working_leader(), self.progress().filter(|_| has_caught_up && self.leading().is_some()))
+        // The node replaces its position with the reported one. If the check has failed, it must keep its own, which
+        // may be the only evidence of a rollback.
+        let is_checked = self.check_for_rollback(seen).await.is_ok();
+        let leader = self.working_leader();
+        let progress = self.progress();
+        if is_checked && self.leading().is_some() { (leader, progress) } else { (leader, None) }
     }
 
     /// The current leader. `None` if this member leads but its commits are stuck, or if it can't call the leader.
     pub(crate) fn working_leader(&self) -> Option<NodeId> {
         let leader = self.leader()?;
         let is_useless = if leader == self.identity.node_id { self.proposer.is_stuck() } else { self.is_one_way() };
-        (!is_useless).then_some(leader)
+        if is_useless { None } else { Some(leader) }
     }
 
     /// Sets the function that finds the current day, month or year. A paused namespace whose IDs begin with the date

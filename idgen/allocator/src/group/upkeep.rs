@@ -27,7 +27,9 @@ impl Group {
             self.proposer.stamps.observe(self.poller.time());
             self.proposer.uncommitted_for();
             let written = self.disk.entries_written();
-            if std::mem::replace(&mut marked, written) != written
+            let has_new_entries = written != marked;
+            marked = written;
+            if has_new_entries
                 && let Err(error) = self.renew_original().await
                 && Instant::now() >= next_warning
             {

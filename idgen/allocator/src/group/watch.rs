@@ -1,4 +1,6 @@
-//! Monitors the members: their clocks, whether their data can be trusted, and whether replication to them progresses.
+//! Monitors the members. A loop polls them once a second, or more often during a fault. With their answers, it checks
+//! that the logs haven't diverged, advances this member's recovery, and notes who is silent or makes no progress. The
+//! status and the hand-overs use these notes.
 
 use std::time::Duration;
 
@@ -81,7 +83,8 @@ impl Group {
     pub(super) fn stuck_for(&self, member: NodeId) -> Option<Duration> {
         let (last, since) = self.behind.lock().get(&member).copied()?;
         let matched = *self.raft.metrics().borrow_watched().replication.as_ref()?.get(&member)?;
-        Some(since.elapsed()).filter(|waited| matched == last && *waited >= self.scaled(STUCK_AFTER))
+        let waited = since.elapsed();
+        if matched == last && waited >= self.scaled(STUCK_AFTER) { Some(waited) } else { None }
     }
 
     /// Whether a member can contribute to a quorum if it answers: it is neither stuck nor recovering.
@@ -102,7 +105,7 @@ impl Group {
     /// The last known leader, if it doesn't answer this member's calls. Its heartbeats may still arrive.
     pub(crate) fn cannot_call(&self) -> Option<NodeId> {
         let MissedAnswers { leader, count, .. } = *self.missed_answers.lock();
-        leader.filter(|_| count >= MAX_MISSED_ANSWERS)
+        if count >= MAX_MISSED_ANSWERS { leader } else { None }
     }
 
     /// Whether this member follows a leader that it can't call. It stores entries, but can pass on no command.
@@ -121,7 +124,10 @@ impl Group {
         let mut condition = Condition::default();
         condition.time_ahead_ms = time_ahead_ms;
         let one_way = self.poller.current().into_iter().filter(|hello| hello.is_one_way).map(|hello| hello.node_id);
-        condition.cannot_call_leader = one_way.chain(self.is_one_way().then_some(own)).collect();
+        condition.cannot_call_leader = one_way.collect();
+        if self.is_one_way() {
+            condition.cannot_call_leader.insert(own);
+        }
         for member in self.poller.current().into_iter().map(|hello| hello.node_id).chain([own]) {
             let offset_ms = self.poller.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
             condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));

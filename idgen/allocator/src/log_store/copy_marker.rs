@@ -1,9 +1,13 @@
 //! Distinguishes a data directory from a copy of it, such as a restored backup.
 //!
-//! The directory has a file that contains the file's own creation time. Programs that copy files can't set that time,
-//! so in a copy the two times differ. The file is created again at each start and stop, and after writes. So a backup
-//! that overwrites the directory is detected too. A snapshot of a whole volume or machine can't be distinguished from
-//! the original.
+//! The directory has a marker file, `original`, that contains the file's own creation time. Programs that copy files
+//! can't set that time, so in a copy the two times differ.
+//!
+//! A restore in place overwrites the marker file, and so keeps its creation time. To detect that too, the file is
+//! created again at each start and stop, and after writes. The backup then brings back the time of an earlier file.
+//!
+//! A snapshot of a whole volume or machine keeps all creation times, so it can't be distinguished from the original
+//! here. `group::rollback` detects some of those cases.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Write};
@@ -34,7 +38,12 @@ pub(super) fn mark_as_copy(dir: &Path) -> io::Result<()> {
 
 /// Recreates the marker file if `dir` is the original. This is atomic: a crash leaves the old file or the new file.
 pub(super) fn renew(dir: &Path) -> io::Result<()> {
-    if is_copy(dir)? || fs::metadata(dir.join(FILE))?.created().is_err() { Ok(()) } else { mark_as_original(dir) }
+    // A backup may have been restored in place since the last renewal. A new marker would hide that.
+    if is_copy(dir)? {
+        return Ok(());
+    }
+    let has_creation_time = fs::metadata(dir.join(FILE))?.created().is_ok();
+    if has_creation_time { mark_as_original(dir) } else { Ok(()) }
 }
 
 /// Writes a new marker file, so that `dir` counts as the original data and not as a restored backup.

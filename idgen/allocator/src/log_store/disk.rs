@@ -1,8 +1,9 @@
-//! The database file: its tables, how it is opened and checked, and how one batch of writes is committed.
+//! Opens and checks the redb file, and commits batches of writes to it. The file has two tables: `log` has the entries
+//! by index, and `meta` has everything else, such as the vote, the snapshot and the member's identity.
 //!
 //! Guarantees: only one process can open the file. The file is either absent or complete, because it is created under
-//! another name and then renamed. So an empty or truncated file is damaged, and is never mistaken for a first start.
-//! A file that has lost commits is damaged too.
+//! another name and then renamed. So an empty or truncated file is damaged, and is never mistaken for a first start. A
+//! file that has lost commits is damaged too.
 
 use std::fs::{self, File};
 use std::io;
@@ -144,6 +145,8 @@ impl Disk {
         if !path.try_exists().map_err(directory)? {
             create(dir, node_id, &*options.entropy)?;
         }
+        // redb repairs a file when it opens it. So the checks run on a copy in memory, and a file that is refused stays
+        // as it was found.
         let copy = damage_check::open_copy(&fs::read(&path).map_err(directory)?, &builder());
         let found = commits_in(&copy.map_err(|error| refuse(dir, error))?).map_err(|fault| fault.at(dir))?;
         let confirmed = Receipt::read(dir).map_err(directory)?;
@@ -219,7 +222,12 @@ impl Disk {
             Ok(number)
         };
         let number = write().map_err(io_error)?;
-        self.receipt.as_ref().map_or(Ok(()), |receipt| receipt.write(number))
+        // The receipt is written only now that the commit is on disk. If both were synced at once, a power cut could
+        // leave the receipt ahead of an intact log, and the next start would take that for damage.
+        if let Some(receipt) = &self.receipt {
+            receipt.write(number)?;
+        }
+        Ok(())
     }
 
     fn recover(&self) -> Result<Recovered, Fault> {

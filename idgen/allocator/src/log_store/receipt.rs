@@ -1,10 +1,13 @@
-//! A second file with the number of the log's last commit, which shows if the log was rolled back.
+//! The receipt is a small file beside the log that holds the number of the log's last commit. At a start, the two
+//! numbers are compared, to find out whether the log has lost a commit that was acknowledged.
 //!
-//! redb takes a damaged last commit for one that a crash interrupted, and opens the commit before it. Its two-phase
-//! commit doesn't close this gap: one bit without a checksum then selects the commit.
+//! redb can't tell this by itself. If its last commit is damaged, it assumes that a crash has interrupted the commit,
+//! and silently opens the one before it. The member would then have forgotten a grant or a vote. redb's two-phase
+//! commit doesn't close this gap, because one bit without a checksum then selects the commit.
 //!
-//! Guarantees: the number is written after its commit is on disk, and before the commit is acknowledged. So a log
-//! with fewer commits has lost something, and no crash can cause that.
+//! Guarantees: the number is written after its commit is on disk, and before the commit is acknowledged. So a crash can
+//! leave the receipt behind the log, but never ahead of it. A log with fewer commits than its receipt has lost
+//! something.
 
 use std::fs::{self, File};
 use std::io;

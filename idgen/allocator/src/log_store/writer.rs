@@ -1,7 +1,10 @@
-//! The thread that writes the log: it takes all writes that wait in the queue and commits them together.
+//! The thread that writes the log. It takes all writes that wait in the queue, and commits them in one transaction, so
+//! that they share its fsyncs. It is a thread of its own, so that a disk that hangs blocks no thread that answers
+//! calls.
 //!
 //! Guarantees: votes and entries reach the disk in the order of the queue. A write is acknowledged only once it is on
-//! disk. After the first failed write, all further writes fail without being tried.
+//! disk. After the first failed write, all further writes fail without being tried: nobody knows how much of it has
+//! reached the disk, and later entries could leave a hole in the log.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};

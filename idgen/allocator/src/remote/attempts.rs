@@ -53,6 +53,11 @@ impl RemoteAllocator {
         self.ask_with(Retry::Soon, path, body, patience).await
     }
 
+    /// Like [`Self::ask`], with a choice of when to retry.
+    ///
+    /// Each round tries all members, the most promising one first. Rounds are repeated until the deadline, because most
+    /// failures end with the next election. The call ends earlier only where another attempt would be useless or
+    /// harmful.
     pub(super) async fn ask_with(
         &self,
         retry: Retry,
@@ -62,16 +67,26 @@ impl RemoteAllocator {
     ) -> Result<Bytes, NoAnswer> {
         self.prepared.get_or_init(|| Box::pin(self.prepare())).await;
         let deadline = Instant::now() + patience;
-        let (mut best_error, mut may_have_worked) = (None, false);
+        let mut best_error = None;
+        // Once any attempt may have had an effect, the whole call may have, however clearly the later ones are refused.
+        let mut may_have_worked = false;
         loop {
-            let (mut all_misconfigured, mut best_answer) = (true, None);
+            let mut all_misconfigured = true;
+            let mut best_answer = None;
             let channels = self.endpoints.lock().by_preference();
             for channel in channels {
-                let (seen, began) = (*self.seen.lock(), Instant::now());
+                let seen = *self.seen.lock();
+                let began = Instant::now();
                 match self.attempt(&channel, path, seen, body.clone(), (retry, deadline)).await {
+                    // The member, or the leader to which it has forwarded the call, runs an older version. Retrying
+                    // could fail until the upgrade is complete, whereas the caller has a fallback that all versions
+                    // know.
                     Err(error @ CallError::NoSuchCall { .. }) if NEWER_CALLS.contains(&path) => {
                         return Err(NoAnswer { error: error.into(), may_have_worked });
                     }
+                    // The leader has waited for the commit in vain, so the entry is probably still in its log, and will
+                    // be committed when the disks respond. A retry would take further IDs, and each lost answer is a
+                    // gap in a compact namespace.
                     Err(error)
                         if retry == Retry::AfterFailover
                             && error.refusal() == Some(RefusalKind::Unknown)
@@ -79,6 +94,8 @@ impl RemoteAllocator {
                     {
                         return Err(NoAnswer { error: error.into(), may_have_worked: true });
                     }
+                    // This member may be cut off, with an outdated state. Use its answer only if no member with a
+                    // leader answers in this round.
                     Ok(answer) if answer.headers().contains_key(LEADERLESS) => {
                         best_answer.get_or_insert((channel, seen, answer));
                     }
@@ -101,6 +118,8 @@ impl RemoteAllocator {
             if let Some((channel, seen, answer)) = best_answer {
                 return self.accept(&channel, seen, answer).map_err(|error| NoAnswer { error, may_have_worked });
             }
+            // If every member has refused this client's secret or cluster, or none is configured, only an operator can
+            // help. Waiting for the deadline would just delay the error that says so.
             if all_misconfigured || Instant::now() >= deadline {
                 let error = best_error.map_or(RemoteError::NotConfigured(NoAllocators), RemoteError::Call);
                 return Err(NoAnswer { error, may_have_worked });
@@ -116,6 +135,9 @@ impl RemoteAllocator {
         channels.iter().map(Channel::prepare).collect::<FuturesUnordered<_>>().next().await;
     }
 
+    /// Calls one member. It gets at least [`ATTEMPT_TIMEOUT`], and more, up to the deadline, for as long as
+    /// [`Self::is_worth_waiting`] says so. The first check begins at half of that timeout, so that a dead member is
+    /// given up on time.
     async fn attempt(
         &self,
         channel: &Channel,
@@ -124,7 +146,8 @@ impl RemoteAllocator {
         body: Bytes,
         (retry, deadline): (Retry, Instant),
     ) -> Result<Response<Bytes>, CallError> {
-        let (began, shortest) = (Instant::now(), self.round_trip.scale(ATTEMPT_TIMEOUT));
+        let began = Instant::now();
+        let shortest = self.round_trip.scale(ATTEMPT_TIMEOUT);
         let mut headers = self.headers();
         Progress::put_into(seen, &mut headers);
         let hopeless = async {
@@ -135,12 +158,17 @@ impl RemoteAllocator {
             sleep_until(began + shortest).await;
         };
         let answer = channel.call_unless(path, headers, body, shortest.max(deadline - began), hopeless).await;
+        // Only a slow failure moves a member to the end of the list. A quick one, such as a refused connection, costs
+        // the next call almost nothing.
         if answer.is_ok() || began.elapsed() >= shortest / 2 {
             self.endpoints.lock().set_avoided(channel.address(), answer.is_err());
         }
         answer
     }
 
+    /// Whether to keep waiting for a member's answer. That is so while the member has a leader. With
+    /// [`Retry::AfterFailover`], it is also so while no other member has one, because a retry would then find no better
+    /// place.
     async fn is_worth_waiting(&self, channel: &Channel, retry: Retry, within: Duration) -> bool {
         let has_leader = self.has_leader(channel, within).await;
         if has_leader || retry == Retry::Soon {

@@ -1,4 +1,6 @@
-//! The allocators that a client calls: the configured ones, and the other voters that the group has named.
+//! Keeps the list of allocators that a client calls, and the order in which it tries them. The list has the configured
+//! addresses, and the other voters that the group has named. So a client keeps working after the members that it was
+//! configured for have been replaced.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +13,9 @@ use crate::transport::{Connections, Dial};
 pub(super) struct Endpoints {
     /// The connections: first to the configured addresses, then to the voters that the group has reported.
     channels: Vec<Channel>,
+    /// How many of the channels are to configured addresses.
     configured: usize,
+    /// The index of the channel that is tried first.
     preferred: usize,
     /// The addresses whose last call failed slowly, for example with a timeout. They are tried last.
     avoided: BTreeSet<String>,

@@ -48,7 +48,10 @@ impl From<NoAnswer> for CoordinationError {
 
 /// The more informative of two errors; the later one if both are equal.
 pub(super) fn more_informative(known: Option<CallError>, error: CallError) -> CallError {
-    known.filter(|known| detail(known) > detail(&error)).unwrap_or(error)
+    match known {
+        Some(known) if detail(&known) > detail(&error) => known,
+        _ => error,
+    }
 }
 
 /// How informative an error is. Errors that an operator must fix rank highest, then answers of running members.

@@ -93,7 +93,7 @@ impl Incarnation {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (node_id, incarnation) = text.split_once('-')?;
         let node_id = node_id.parse().ok()?;
-        is_identity(incarnation).then(|| Self { node_id, incarnation: incarnation.to_owned() })
+        if is_identity(incarnation) { Some(Self { node_id, incarnation: incarnation.to_owned() }) } else { None }
     }
 }
 

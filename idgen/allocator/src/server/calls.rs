@@ -1,5 +1,12 @@
-//! Answers calls. Each is checked before its body is read: the secret, the cluster, whether it is meant for this data
-//! directory, and whether the sender is the member that it claims to be.
+//! Answers the calls that arrive on an allocator's port, from nodes, operators and other members.
+//!
+//! Each call is checked before its body is read: the secret, the cluster, whether it is meant for this data directory,
+//! and whether the sender is the member that it claims to be. What happens next depends on its path:
+//!
+//! - Even an empty node answers `hello` and `join`, because they are how it gets into a cluster.
+//! - Raft's own calls go to openraft, unless this member's data may be incomplete.
+//! - Commands go to the leader's proposer. A follower forwards them once.
+//! - Most queries are forwarded too, but a follower answers them itself if the leader doesn't.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -130,12 +137,15 @@ async fn answer_for_group(
     headers: &HeaderMap,
     body: &[u8],
 ) -> Result<Response<Body>, Refusal> {
-    let open_call = path::has_commands(path).then(|| group.open_call()).transpose()?;
+    // A member that stops waits until this token is dropped, because a command whose answer is cut off leaves a gap.
+    let open_call = if path::has_commands(path) { Some(group.open_call()?) } else { None };
     if open_call.is_some() {
         group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
     }
-    // A call that another member has forwarded is not forwarded again.
-    let (was_passed_on, seen) = (headers.contains_key(SENDER), Progress::of_headers(headers));
+    // A call that another member has forwarded is not forwarded again. During an election, two members can each take
+    // the other for the leader, and would pass it back and forth.
+    let was_passed_on = headers.contains_key(SENDER);
+    let seen = Progress::of_headers(headers);
     let (answer, progress) = match path {
         path::SUBMIT => submit(group, was_passed_on, seen, body).await?,
         path::REPLACE => Box::pin(replace(group, was_passed_on, seen, body)).await?,
@@ -237,6 +247,10 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
             drop(body);
             group.check_can_call(request.vote.leader_id.voted_for)?;
             let term = request.vote.leader_id.term;
+            // The leader sets `CONFIRMED` if this member has already acknowledged the entry that precedes the new ones,
+            // in the same term. A conflict is then impossible, unless the member has lost entries since: its disk was
+            // rolled back. It may have lost votes too, so it must leave Raft and recover, instead of just receiving the
+            // entries again.
             let must_fit = headers.contains_key(CONFIRMED) && group.recovery_state() == RecoveryState::Whole;
             let appended = raft.append_entries(request).await.map(Appended::from);
             if must_fit && matches!(appended, Ok(Appended::Conflict)) {

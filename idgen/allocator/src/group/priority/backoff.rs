@@ -41,7 +41,8 @@ impl TransferBackoff {
 
     /// Notes which members are well now. `term` is the one in which this member leads, if it does.
     pub(super) fn note_well(&mut self, now: Duration, term: Option<u64>, well: &BTreeSet<NodeId>) {
-        if std::mem::replace(&mut self.term, term) != term {
+        if self.term != term {
+            self.term = term;
             self.start_again();
         }
         self.well_since.retain(|member, _| well.contains(member));

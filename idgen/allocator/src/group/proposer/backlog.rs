@@ -15,7 +15,7 @@ impl Backlog {
     /// The time since the first call that found the same entry waiting. Zero if none waits.
     pub(super) fn observe(&mut self, metrics: &RaftMetrics<TypeConfig>) -> Duration {
         let applied = metrics.last_applied.map(|id| id.index);
-        let waiting = (metrics.last_log_index > applied).then_some((metrics.current_term, applied));
+        let waiting = if metrics.last_log_index > applied { Some((metrics.current_term, applied)) } else { None };
         if self.0.map(|(known, _)| known) != waiting {
             self.0 = waiting.map(|waiting| (waiting, Instant::now()));
         }

@@ -1,5 +1,9 @@
-//! What the leader does if log entries may be lost: it skips the IDs that they may have granted, before any other
-//! command.
+//! Makes the leader skip the IDs that lost log entries may have granted, before it commits any other command.
+//!
+//! A member can't always tell a restart from a disk that was rolled back. That does no harm while a leader keeps
+//! running, because the leader has all entries. But after all members were down, nobody can vouch for the log. So the
+//! first leader proposes a small skip as a precaution, or a large one if the data is known to be a copy. The state
+//! machine computes the size of the skip from the time since the last entry.
 
 use stint_idgen::allocator::{Command, Loss};
 
@@ -21,6 +25,7 @@ impl Proposer {
 
     /// Commits a command that skips IDs, as an entry of its own.
     async fn skip(&self, command: Command) -> Answer {
+        // The skip doesn't pass through `Windows::plan`, which would otherwise close the windows.
         self.windows.lock().close_all();
         self.append(self.stamp(false)?, vec![command]).await
     }
@@ -52,6 +57,7 @@ impl Proposer {
         *self.restoring_since.lock() = term;
     }
 
+    /// Whether the data is known to be incomplete, and no leader has skipped IDs for it yet.
     fn must_restore(&self) -> bool {
         let last_commands = self.state.read(|replica| replica.last_commands);
         let is_restoring = self.restoring_since.lock().is_some_and(|term| last_commands <= Some(term));
@@ -61,9 +67,12 @@ impl Proposer {
     /// Chooses the command that skips the IDs that lost log entries may have granted.
     pub(in crate::group) async fn skip_for(&self, loss: Loss) -> Command {
         self.poller.ask().await;
+        // The size of the skip grows with the age of the data. If the clocks disagree, or are behind the last entry,
+        // that age may come out far too small. The skip then assumes the oldest possible data.
         let last_ms = self.state.read(|replica| replica.state.clock_ms());
-        let time = self.poller.time().filter(|time| time.is_agreed);
-        let knows_age = time.is_some_and(|time| last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
+        let time = self.poller.time();
+        let knows_age =
+            time.is_some_and(|time| time.is_agreed && last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
         let loss = match loss {
             _ if knows_age => loss,
             Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
@@ -87,6 +96,10 @@ impl Proposer {
     /// on its disk.
     fn may_lack_grants(&self) -> bool {
         let last_commands = self.state.read(|replica| replica.last_commands);
-        self.had_log && last_commands.is_none_or(|last| self.first_leader.get().is_none_or(|first| last < *first))
+        let has_applied_new_command = match (last_commands, self.first_leader.get()) {
+            (Some(term), Some(&first_term)) => term >= first_term,
+            _ => false,
+        };
+        self.had_log && !has_applied_new_command
     }
 }

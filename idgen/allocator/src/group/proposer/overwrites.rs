@@ -1,8 +1,15 @@
 //! Keeps a command out of the log if it would undo a change of a setting that its sender hasn't seen.
 //!
+//! A command such as `UpdateNamespace` writes several values at once. If one node changes the quota while another
+//! changes the block size, the second command would put the old quota back. So each node also sends the old value, and
+//! the leader does a compare-and-set.
+//!
+//! Comparing values isn't enough (the ABA problem): after a quota was set and removed, a late copy of the first command
+//! would set it again. So the node also names the last log entry that it has seen, and the leader remembers where in
+//! the log it has last written each setting.
+//!
 //! **Invariant: a command with a [`Precondition`] is appended only if the setting has the value that it names, and was
-//! not written since the command was sent.** The value alone wouldn't do: after a quota was set and removed, a late
-//! copy of the first command would set it again.
+//! not written since the command was sent.**
 
 use std::collections::BTreeMap;
 
@@ -18,7 +25,7 @@ pub(in crate::group) struct Precondition {
     pub(in crate::group) seen: Option<Position>,
 }
 
-/// The settings that one leader has written.
+/// Where in the log this member, as the leader, has last written each setting.
 #[derive(Debug, Default)]
 pub(super) struct Overwrites {
     /// For each name, the index of the last entry before its latest write. A namespace, a pattern and a pool with the
@@ -39,14 +46,25 @@ impl Overwrites {
         command: &Command,
         precondition: Option<&Precondition>,
     ) -> Result<(), Setting> {
-        let Some(current) = Setting::written_by(command).and_then(|new| new.value_in(state)) else { return Ok(()) };
+        let Some(new) = Setting::written_by(command) else { return Ok(()) };
+        // If the namespace, pattern or pool doesn't exist, the state machine refuses the command.
+        let Some(current) = new.value_in(state) else { return Ok(()) };
         if let Some(Precondition { value, seen }) = precondition {
-            // An entry of this term comes after all writes of earlier leaders.
-            let seen = seen.filter(|seen| seen.term == last.term).map(|seen| seen.index);
-            if *value != current || seen <= self.written_after.get(current.name()).copied() {
+            let last_write = self.written_after.get(current.name());
+            let has_seen_all_writes = match seen {
+                // An entry of this term comes after all writes of earlier leaders, so only this leader's last write can
+                // be news to the sender. If there is none, the sender has missed nothing. The write may still be in the
+                // current batch, where comparing values can't find it.
+                Some(seen) if seen.term == last.term => last_write.is_none_or(|after| seen.index > *after),
+                // The sender has seen no entry of this term. It may have missed a write of another leader, of which
+                // this member has no record. The refusal tells it the current position, so its retry can succeed.
+                _ => false,
+            };
+            if *value != current || !has_seen_all_writes {
                 return Err(current);
             }
         }
+        // Commands without a precondition count as writes too. Older nodes send those.
         self.written_after.insert(current.name().clone(), last.index);
         Ok(())
     }

@@ -1,8 +1,22 @@
-//! Windows: IDs of ordered namespaces that the leader has committed in advance, and issues from its memory.
+//! Lets the leader answer requests for ordered IDs from its memory, without a log entry for each.
 //!
-//! **Invariant: the next ID of a window is above all IDs that its namespace has issued, and no command has changed the
-//! namespace since the window was committed.** This holds as long as no later leader exists, which the proposer proves
-//! between [`Windows::plan`] and [`Windows::answer`]. `docs/contributing/adr/0007-ordered-windows.md` has the rules.
+//! A *window* is a range of a namespace's counters that the leader has committed in advance. If a `Take` fits into the
+//! window, it is answered from there. Otherwise the leader enlarges the command, commits it, and keeps the surplus in
+//! the window. The log contains only ordinary commands, so the other members know nothing of windows. If the leader
+//! dies, the rest of its windows becomes a gap.
+//!
+//! The proposer handles each batch in three steps: [`Windows::plan`] decides how each command gets its reply, the
+//! proposer proves that it still leads, and [`Windows::answer`] takes the IDs out of the windows. So a window answers a
+//! request only if all of these hold:
+//!
+//! - It was committed in the current term. Otherwise another leader may have issued higher IDs in between.
+//! - No command has changed the namespace since, not even one in the same batch. Otherwise a pause or a higher floor
+//!   would have no effect until the window is used up.
+//! - A majority has confirmed this leader after the request arrived. Otherwise a leader that is cut off would keep
+//!   issuing IDs below those of its successor.
+//!
+//! **Invariant: the next ID of a window is above all IDs that its namespace has issued.** This holds as long as no
+//! later leader exists. `docs/contributing/adr/0007-ordered-windows.md` has the full list of rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +25,7 @@ use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, PatternAct
 
 use crate::ports::coordination::WindowStatus;
 
-/// A namespace with at most this many IDs left can't spare gaps.
+/// A namespace with at most this many IDs left gets no window, because it can't spare the gaps.
 const FEW_IDS: u64 = 1 << 32;
 
 /// The windows of one leader. It handles one batch of commands at a time.
@@ -33,7 +47,8 @@ pub(in crate::group) struct Windows {
 struct Window {
     next: u64,
     end: u64,
-    /// How many IDs have passed through it. It grows only as large, so that quiet namespaces have small gaps.
+    /// How many IDs the window has issued. It never holds more than that in advance, so that a quiet namespace has only
+    /// small gaps.
     issued: u64,
 }
 
@@ -45,7 +60,7 @@ pub(super) struct Plan(Vec<Step>);
 enum Step {
     /// The command has nothing to do with a window.
     Commit,
-    /// The window has this many IDs.
+    /// The command is removed from the batch, and gets this many IDs from the window.
     FromMemory(NamespaceName, u64),
     /// The committed range goes into the window, and this many IDs come out of it.
     Refill(NamespaceName, u64),
@@ -59,6 +74,7 @@ enum Change {
 }
 
 impl Plan {
+    /// Whether any command is answered from memory, so that the proposer must prove that it still leads.
     pub(super) fn needs_confirmation(&self) -> bool {
         self.0.iter().any(|step| matches!(step, Step::FromMemory(..)))
     }
@@ -73,13 +89,18 @@ impl Windows {
         }
         let changes: BTreeSet<_> = commands.iter().filter_map(Change::by).collect();
         self.close(&changes);
-        // How many IDs each window has left after the earlier commands, and how many they add to it.
+        // For each namespace: how many IDs its window has `left` after the batch's earlier commands, and how many their
+        // refills have `added`. The added IDs can't answer a command of this batch, because the refill may still be
+        // held back or refused.
         let mut planned = BTreeMap::<NamespaceName, (u64, u64)>::new();
         let mut step_for = |command: &mut Command| {
             let Command::Take { namespace, count: count @ 1.. } = command else { return Step::Commit };
             let window = self.open.get(namespace);
             let largest = self.largest_for(state, namespace);
             let is_changed = || changes.contains(&Change::OfAll) || changes.contains(&Change::Of(namespace.clone()));
+            // If the batch changes the namespace, it must not open a window, which could hold IDs from before the
+            // change. And while a window is open, even the largest request passes through it: if that request were
+            // committed on its own, later small requests would get lower IDs than it did.
             if window.is_none() && (largest == 0 || is_changed()) {
                 return Step::Commit;
             }
@@ -90,7 +111,15 @@ impl Windows {
                 *left -= wanted;
                 return Step::FromMemory(namespace.clone(), wanted);
             }
-            let room = largest.min(issued).saturating_sub(*left + *added);
+            // The window is too small, so the command is committed, and asks for more than it needs. All its IDs go
+            // into the window and `wanted` come out, so the window grows by the `advance`. `room` is how far the window
+            // would otherwise stay below its target size after this batch.
+            //
+            // For example, a window has issued 400 IDs and has 30 left, and 50 are wanted. The room is 370, so the
+            // command takes 420 IDs, and the window has 400 afterwards.
+            let target = largest.min(issued);
+            let room = target.saturating_sub(*left + *added);
+            // The enlarged command must stay within the limit for a single command.
             let advance = room.min(MAX_IDS_AT_ONCE.saturating_sub(wanted));
             *added += advance;
             *count += advance;
@@ -104,7 +133,8 @@ impl Windows {
 
     /// The replies to all commands of the batch. `replies` has those to the commands that [`Self::plan`] has left.
     pub(super) fn answer(&mut self, plan: &Plan, mut replies: impl Iterator<Item = Reply>) -> Vec<Reply> {
-        // These come first, because a refill may replace their window.
+        // The answers from memory come first, because a refill may replace the IDs that the plan has counted on. So IDs
+        // can be out of order within a batch. No caller can tell, because all its requests were open at the same time.
         let mut from_memory = Vec::new();
         for step in &plan.0 {
             if let Step::FromMemory(namespace, count) = step {
@@ -133,7 +163,12 @@ impl Windows {
         if self.term == term { self.answered } else { 0 }
     }
 
-    /// Closes all windows if a node has seen more answers from memory than this leader remembers. Returns whether it has.
+    /// Closes all windows if a node has seen more answers from memory in `term` than this leader remembers, and returns
+    /// whether it has.
+    ///
+    /// This happens if the leader's machine returns to a snapshot that includes its memory. The log shows no loss then,
+    /// because answers from memory write nothing. But the windows are back at an earlier position, and would issue the
+    /// same IDs again.
     pub(in crate::group) const fn notice_rollback(&mut self, term: u64, answered: u64) -> bool {
         let is_rolled_back = self.term == term && self.answered < answered;
         if is_rolled_back {
@@ -148,14 +183,18 @@ impl Windows {
         let mut status = WindowStatus::default();
         status.largest = self.largest_for(state, name);
         let windows_are_valid = self.term == term && !self.must_close;
-        if windows_are_valid && let Some(window) = self.open.get(name) {
-            status.next = (window.next < window.end).then_some(window.next);
+        if windows_are_valid
+            && let Some(window) = self.open.get(name)
+            && window.next < window.end
+        {
+            status.next = Some(window.next);
         }
         status
     }
 
     fn close(&mut self, changes: &BTreeSet<Change>) {
-        if std::mem::take(&mut self.must_close) {
+        if self.must_close {
+            self.must_close = false;
             self.open.clear();
         }
         for change in changes {
@@ -184,7 +223,8 @@ impl Windows {
 
 impl Window {
     fn refill(&mut self, range: IdRange) -> &mut Self {
-        // Otherwise the counters in between belong to an entry whose reply was lost.
+        // The range normally continues the window. If it doesn't, the counters in between belong to an entry whose
+        // reply was lost. A window is a single range, so its old IDs are then dropped, and become a gap.
         if range.start() != self.end {
             self.next = range.start();
         }
@@ -201,7 +241,8 @@ impl Window {
 }
 
 impl Change {
-    /// Comparing floors wouldn't do: a floor inside a window leaves the stored floor as it is.
+    /// The windows that a command closes. This goes by the kind of command, because comparing the state before and
+    /// after it would miss a change: a new floor inside a window is below the stored floor, and leaves that as it is.
     fn by(command: &Command) -> Option<Self> {
         match command {
             Command::RaiseFloor { namespace, .. }
