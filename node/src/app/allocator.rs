@@ -12,6 +12,7 @@ use anyhow::Context;
 use stint_allocator::group::{GroupOptions, LEADER_PRIORITY_WAIT, Storage};
 use stint_allocator::log_store::LogStore;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions, MemberTask};
+use stint_allocator::metrics::MemberMetrics;
 use stint_allocator::server::RpcServer;
 use stint_allocator::transport::{Connections, Tls};
 use stint_api::http::server::{self, bind};
@@ -22,6 +23,7 @@ use stint_service::health::{Allocators, Health};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool_metrics, round_trip_metrics};
 use stint_telemetry::stalls;
+use tokio::sync::oneshot;
 
 use self::own_node::start_own_node;
 use super::api::configured_keys;
@@ -105,22 +107,8 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     listen(&background, server, listener)?;
     let failure = Arc::new(OnceLock::new());
     run(&background, task, Arc::clone(&failure), config.cluster.data_dir.clone());
-    let measured = Arc::clone(&member);
-    background.start_endless("raft metrics", async move { measured.joined().await.report(&raft_metrics).await });
-    let (measured, pools) = (Arc::clone(&member), pool_metrics(&registry));
-    background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
-    let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
-    let round_trips = round_trip_metrics(&registry);
-    let (ordered_window, leader_priority) = (config.cluster.ordered_window, config.cluster.leader_priority);
-    background.start_endless("clock metrics", async move {
-        // These are settings of the group, which exists only once the member has joined it.
-        let group = measured.joined().await;
-        group.use_calendar(period_at);
-        group.use_cpu_check(stalls::lacks_cpu_time);
-        group.use_ordered_window(ordered_window);
-        group.use_leader_priority(leader_priority, LEADER_PRIORITY_WAIT);
-        tokio::join!(group.report_condition(&gauges), group.report_round_trips(&round_trips));
-    });
+    let configured = configure_group(&background, Arc::clone(&member), config);
+    report_metrics(&background, &member, &registry, raft_metrics, configured);
     let (admin_address, front) = match bound {
         Bound::Admin(admin_listener) => {
             let mut frontend = Frontend::new(config);
@@ -142,6 +130,51 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
 fn member_options(config: &Config, bootstrap: bool, group: GroupOptions) -> MemberOptions {
     let peers = config.cluster.peers.iter().map(|peer| (peer.node_id, peer.address.to_string())).collect();
     MemberOptions { peers, bootstrap, secret: secret(&config.cluster), cluster_id: config.cluster.id.clone(), group }
+}
+
+/// Applies the settings of the group, which exists only once the member has founded or joined it. The result
+/// resolves when they are applied.
+fn configure_group(background: &Tasks, member: Arc<AllocatorMember>, config: &Config) -> oneshot::Receiver<()> {
+    let ordered_window = config.cluster.ordered_window;
+    let leader_priority = config.cluster.leader_priority;
+    let (done, configured) = oneshot::channel();
+    background.start_endless("group settings", async move {
+        let group = member.joined().await;
+        group.use_calendar(period_at);
+        group.use_cpu_check(stalls::lacks_cpu_time);
+        group.use_ordered_window(ordered_window);
+        group.use_leader_priority(leader_priority, LEADER_PRIORITY_WAIT);
+        let _ = done.send(());
+        // A background task that ends would stop the process.
+        std::future::pending::<()>().await;
+    });
+    configured
+}
+
+/// Keeps the member's metrics up to date, from the time when it belongs to a group.
+fn report_metrics(
+    background: &Tasks,
+    member: &Arc<AllocatorMember>,
+    registry: &Registry,
+    raft: MemberMetrics,
+    configured: oneshot::Receiver<()>,
+) {
+    let measured = Arc::clone(member);
+    background.start_endless("raft metrics", async move { measured.joined().await.report(&raft).await });
+
+    let measured = Arc::clone(member);
+    let pools = pool_metrics(registry);
+    background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
+
+    let measured = Arc::clone(member);
+    let gauges = condition_metrics(registry);
+    let round_trips = round_trip_metrics(registry);
+    background.start_endless("clock metrics", async move {
+        // Without the calendar, the first report could warn of a periodic namespace whose pause has already ended.
+        let _ = configured.await;
+        let group = measured.joined().await;
+        tokio::join!(group.report_condition(&gauges), group.report_round_trips(&round_trips));
+    });
 }
 
 /// The member's certificate, which must name the address that the group has for the member, or else the configured one.
