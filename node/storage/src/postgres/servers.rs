@@ -19,6 +19,7 @@ mod pooler;
 mod primary;
 mod probe;
 mod probe_error;
+mod reasons;
 mod record;
 mod rehearsal;
 mod replicas;
@@ -54,6 +55,7 @@ use parking_lot::Mutex;
 use pool::Pool;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
+use reasons::PrimaryLost;
 pub(super) use record::{JUMP, MOVING};
 pub(super) use rotation::ReadReplica;
 use server::Server;
@@ -267,7 +269,7 @@ impl Servers {
         let in_use = state.current.filter(|_| state.timeline == primary.timeline);
         let Some(index) = in_use else { return };
         if fails_every_statement(error) {
-            self.tracker.drop_primary(&mut state, &error.to_string());
+            self.tracker.drop_primary(&mut state, &PrimaryLost::StatementFailed(error.to_string()));
         }
         drop(state);
         self.tracker.servers[index].wake.notify_one();

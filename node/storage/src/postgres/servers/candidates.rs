@@ -1,9 +1,9 @@
 //! Which servers may become the primary, according to their last checks.
 
-use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::domain::database::WriteBlocker;
 
 use super::check::{Lineage, Role};
-use super::succession::Outdated;
+use super::reasons::NotCandidate;
 use super::tracker::{Candidate, State, Tracker};
 
 impl Tracker {
@@ -37,10 +37,10 @@ impl State {
         let in_use = self.current.and(self.last).map(|(_, lineage)| lineage.timeline);
         let mut candidates = Vec::new();
         for (index, claim, writable) in claims {
-            match objection(claim, writable, system, highest) {
-                Some(why) => tracker.refuse(self, index, why),
-                None if in_use.is_none_or(|timeline| claim.timeline > timeline) => candidates.push((index, claim)),
-                None => {}
+            match objection(claim, writable, system, highest, in_use).map(NotCandidate::write_blocker) {
+                None => candidates.push((index, claim)),
+                Some(Some(why)) => tracker.refuse(self, index, why),
+                Some(None) => {}
             }
         }
         candidates
@@ -56,16 +56,18 @@ impl State {
 }
 
 /// Why a server can't be the primary, according to its last check.
-fn objection(claim: Lineage, writable: bool, system: i64, highest: u32) -> Option<WriteBlocker> {
+fn objection(claim: Lineage, writable: bool, system: i64, highest: u32, in_use: Option<u32>) -> Option<NotCandidate> {
     if claim.system != system {
-        let why = "it belongs to another database cluster: its system identifier differs; if it replaces the old \
-                   server, start one node once with --adopt-database or --repair-ids";
-        return Some(WriteBlocker { cause: Cause::Rejected, detail: why.to_owned() });
+        return Some(NotCandidate::OtherCluster);
     }
     if claim.timeline < highest {
-        let detail = Outdated::Old { timeline: claim.timeline, newest: highest }.to_string();
-        return Some(WriteBlocker { cause: Cause::Replaced, detail });
+        return Some(NotCandidate::OldTimeline { timeline: claim.timeline, highest });
     }
-    let detail = "it is read-only (default_transaction_read_only)";
-    (!writable).then(|| WriteBlocker { cause: Cause::ReadOnly, detail: detail.to_owned() })
+    if !writable {
+        return Some(NotCandidate::ReadOnly);
+    }
+    if in_use.is_some_and(|timeline| claim.timeline <= timeline) {
+        return Some(NotCandidate::NotNewer);
+    }
+    None
 }

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::Servers;
 use super::check::Progress;
+use super::reasons::Exclusion;
 use super::rotation::OWN_ANSWER;
 use crate::postgres::connection::{code, fetch_unless_locked};
 
@@ -69,24 +70,19 @@ impl TimelineRecord {
 
     /// Why a replica with this record must not be read beside a primary with the record `own`. An older record
     /// doesn't show whether the replica lags or has forked, because both can have log that they haven't replayed.
-    pub(super) fn objection(&self, own: &Self) -> Option<String> {
+    pub(super) fn objection(&self, own: &Self) -> Option<Exclusion> {
         let (its, timeline) = (self.number(), own.number());
         if self == own {
             None
         } else if its >= timeline {
-            Some(format!("it has forked from the primary, and has another timeline {its}: rewind or rebuild it"))
+            Some(Exclusion::Forked { timeline: its })
         } else {
-            Some(format!(
-                "it hasn't replayed the beginning of timeline {timeline}: unless it only lags, point it at the primary, \
-                 and rewind or rebuild it if it has forked"
-            ))
+            Some(Exclusion::OlderRecord { timeline })
         }
     }
 }
 
 impl Ahead {
-    pub(super) const OBJECTION: &str = "it has forked, and was ahead of the primary: rewind or rebuild it";
-
     pub(super) const fn new(progress: &Progress, records: [TimelineRecord; 2]) -> Self {
         Self { replayed: progress.replayed, records }
     }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::check::{Progress, Role};
 use super::forks::TimelineRecord;
+use super::reasons::Exclusion;
 
 /// How many WAL positions of the primary are remembered. With two checks a second, they cover more than eight minutes
 /// of steady writing.
@@ -125,29 +126,27 @@ impl Measure<'_> {
     }
 
     /// Why a replica with this lag must not be read.
-    pub(super) fn objection(&self, progress: &Progress, lag: Duration) -> Option<String> {
+    pub(super) fn objection(&self, progress: &Progress, lag: Duration) -> Option<Exclusion> {
         if let (Some(followed), Some(timeline)) = (progress.following, self.timeline)
             && followed < timeline
         {
-            return Some(format!("it follows timeline {followed}, and the primary is on {timeline}"));
+            return Some(Exclusion::FollowsOlder { followed, timeline });
         }
-        let paused = if progress.paused { ", and replay is paused" } else { "" };
-        (lag > self.limit).then(|| {
-            format!("it is {:.1} s behind (limit: {:.1} s){paused}", lag.as_secs_f64(), self.limit.as_secs_f64())
-        })
+        if lag > self.limit {
+            return Some(Exclusion::Lagging { lag, limit: self.limit, paused: progress.paused });
+        }
+        None
     }
 
     /// Why a server that isn't in recovery and isn't the primary in use must not be read. A replica that
     /// `was_just_promoted` is read on, while the node takes the steps to use it as the primary.
-    pub(super) fn objection_to_primary(&self, role: &Role, was_just_promoted: bool) -> Option<String> {
+    pub(super) fn objection_to_primary(&self, role: &Role, was_just_promoted: bool) -> Option<Exclusion> {
         match role {
             Role::Primary { timeline, .. } if self.timeline.is_some_and(|newest| *timeline < newest) => {
-                Some(format!("it is an old primary, on timeline {timeline}"))
+                Some(Exclusion::OldPrimary { timeline: *timeline })
             }
-            Role::Primary { .. } if self.has_primary => Some("it is a primary, but another one is in use".to_owned()),
-            Role::Primary { writable: true, .. } if !was_just_promoted => {
-                Some("it is a primary that isn't in use (yet)".to_owned())
-            }
+            Role::Primary { .. } if self.has_primary => Some(Exclusion::SecondPrimary),
+            Role::Primary { writable: true, .. } if !was_just_promoted => Some(Exclusion::UnusedPrimary),
             Role::Primary { .. } | Role::Replica(_) => None,
         }
     }

@@ -10,6 +10,7 @@ use super::distance::RoundTrips;
 use super::forks::{Ahead, TimelineRecord};
 use super::pool::Pool;
 use super::probe_error::ProbeError;
+use super::reasons::Exclusion;
 use super::replicas::{Behind, Measure};
 
 /// What is known of one server.
@@ -28,7 +29,7 @@ pub(super) struct Seen {
     /// The server's lag, if it is a replica and the lag is known.
     pub(super) lag: Option<Duration>,
     /// Why the server is excluded from reads. `None` if it is used for reads.
-    pub(super) exclusion: Option<String>,
+    pub(super) exclusion: Option<Exclusion>,
     pub(super) round_trips: RoundTrips,
     pub(super) is_distant: bool,
     pub(super) failed_lookups: FailureTracker,
@@ -57,14 +58,14 @@ impl Seen {
     }
 
     /// Why this server must not be read. Also records its lag. `is_ours` takes a system identifier.
-    pub(super) fn why_excluded(&mut self, is_ours: impl Fn(i64) -> bool, measure: &Measure<'_>) -> Option<String> {
+    pub(super) fn why_excluded(&mut self, is_ours: impl Fn(i64) -> bool, measure: &Measure<'_>) -> Option<Exclusion> {
         let check = match &self.check {
-            None => return Some("it was not checked yet".to_owned()),
-            Some(Err(error)) => return Some(error.to_string()),
+            None => return Some(Exclusion::NotChecked),
+            Some(Err(error)) => return Some(Exclusion::CheckFailed(error.clone())),
             Some(Ok(check)) => check,
         };
         if !is_ours(check.system) {
-            return Some("it belongs to another database cluster".to_owned());
+            return Some(Exclusion::OtherCluster);
         }
         let Role::Replica(progress) = &check.role else {
             self.behind = None;
@@ -74,7 +75,7 @@ impl Seen {
         self.was_primary = false;
         self.refused = None;
         if !check.shows_log {
-            return Some("it doesn't show its write-ahead log, so its lag is unknown: name only the writer".to_owned());
+            return Some(Exclusion::HidesLog);
         }
         let measured = measure.lag(progress, self.behind);
         self.behind = measured.behind;
@@ -87,8 +88,8 @@ impl Seen {
         // Without a primary, an answer of another timeline is better than none.
         let fork = match &self.ahead {
             _ if !measure.has_primary => None,
-            Some(_) => Some(Ahead::OBJECTION.to_owned()),
-            None if check.record.is_none() => Some("its table `settings` is locked".to_owned()),
+            Some(_) => Some(Exclusion::WasAhead),
+            None if check.record.is_none() => Some(Exclusion::RecordLocked),
             None => self.record.objection(&measure.record),
         };
         fork.or_else(|| measure.objection(progress, measured.lag))
@@ -97,12 +98,12 @@ impl Seen {
 
 /// Without a primary, the readable servers can have different histories. This also excludes the replicas that don't have
 /// the latest one. `exclusions` has each server's index, and `own` is the record of the last primary.
-pub(super) fn keep_latest_history(seen: &[Seen], own: &TimelineRecord, exclusions: &mut [(usize, Option<String>)]) {
+pub(super) fn keep_latest_history(seen: &[Seen], own: &TimelineRecord, exclusions: &mut [(usize, Option<Exclusion>)]) {
     let rank = |index: usize| (seen[index].record.number(), seen[index].record == *own, seen[index].ahead.is_none());
     let best = exclusions.iter().filter(|(_, exclusion)| exclusion.is_none()).map(|(index, _)| rank(*index)).max();
     for (index, exclusion) in exclusions {
         if exclusion.is_none() && seen[*index].is_replica() && Some(rank(*index)) < best {
-            *exclusion = Some("it lags or has forked, and another server has the last primary's timeline".to_owned());
+            *exclusion = Some(Exclusion::NotBest);
         }
     }
 }

@@ -45,7 +45,7 @@ impl Servers {
             takes_writes: matches!(seen.check, Some(Ok(Check { role: Role::Primary { writable: true, .. }, .. }))),
             was_primary: seen.was_primary,
             lag: seen.lag,
-            exclusion: seen.exclusion.clone(),
+            exclusion: seen.exclusion.as_ref().map(ToString::to_string),
         };
         ServersStatus {
             primary: in_use.map(|(index, _)| self.tracker.servers[index].name.clone()),

@@ -18,6 +18,7 @@ use super::allowance::Allowance;
 use super::check::{Check, Commits, Lineage, Role, StuckCommits};
 use super::forks::{Rises, TimelineRecord};
 use super::probe_error::ProbeError;
+use super::reasons::{Exclusion, PrimaryLost};
 use super::replicas::{History, Measure};
 use super::rotation::ReadReplica;
 use super::seen::{Seen, keep_latest_history};
@@ -87,7 +88,7 @@ impl Tracker {
         max_lag: Duration,
         metrics: Option<Arc<DatabaseMetrics>>,
     ) -> Self {
-        let not_yet = || Seen { exclusion: Some("it was not checked yet".to_owned()), ..Seen::default() };
+        let not_yet = || Seen { exclusion: Some(Exclusion::NotChecked), ..Seen::default() };
         let seen = servers.iter().map(|_| not_yet()).collect();
         Self {
             servers,
@@ -185,7 +186,7 @@ impl Tracker {
         state.newest = newest;
         state.rises.note(newest);
         let Some((index, lineage)) = state.last else { return };
-        self.drop_primary(&mut state, "another node uses a primary on a newer timeline");
+        self.drop_primary(&mut state, &PrimaryLost::NewerInRegister);
         if era(newest) > era(state.timeline) {
             // An operator has replaced the database. The new server may have any system identifier and any timeline.
             state.note_foreign(lineage.system);
@@ -201,13 +202,14 @@ impl Tracker {
     fn raise(&self, state: &mut State, timeline: u32) {
         state.highest = state.highest.max(timeline);
         if state.last.is_some_and(|(_, last)| last.timeline < state.highest) {
-            self.drop_primary(state, "there is a primary on a newer timeline");
+            self.drop_primary(state, &PrimaryLost::NewerPrimary);
         }
     }
 
     /// From now on there is no primary.
-    pub(super) fn drop_primary(&self, state: &mut State, why: &str) {
+    pub(super) fn drop_primary(&self, state: &mut State, why: &PrimaryLost) {
         if let Some(index) = state.current.take() {
+            let why = why.to_string();
             tracing::warn!(server = %self.servers[index].name, why, "the database has no primary any more");
             self.install(None);
             self.update_rotation(state);
@@ -371,10 +373,12 @@ impl Tracker {
         }
     }
 
-    fn report_rotation(&self, index: usize, was: Option<&String>, is: Option<&String>) {
+    fn report_rotation(&self, index: usize, was: Option<&Exclusion>, is: Option<&Exclusion>) {
         let server = &self.servers[index].name;
         match (was, is) {
-            (None, Some(why)) => tracing::warn!(%server, why, "a database server is no longer used for reads"),
+            (None, Some(why)) => {
+                tracing::warn!(%server, why = why.to_string(), "a database server is no longer used for reads");
+            }
             (Some(_), None) => tracing::info!(%server, "a database server is used for reads"),
             _ => {}
         }
@@ -425,13 +429,11 @@ impl State {
     }
 
     /// Whether the server in use is still the same primary. If so, records its WAL position.
-    fn still_primary(&mut self, index: usize) -> Result<(), String> {
+    fn still_primary(&mut self, index: usize) -> Result<(), PrimaryLost> {
         let Some((_, lineage)) = self.last else { return Ok(()) };
         match &self.seen[index].check {
-            Some(Ok(check)) if check.lineage() != Some(lineage) => {
-                Err("it is now a replica or a different primary".to_owned())
-            }
-            Some(Ok(Check { role: Role::Primary { writable: false, .. }, .. })) => Err("it is read-only".to_owned()),
+            Some(Ok(check)) if check.lineage() != Some(lineage) => Err(PrimaryLost::Changed),
+            Some(Ok(Check { role: Role::Primary { writable: false, .. }, .. })) => Err(PrimaryLost::ReadOnly),
             Some(Ok(Check {
                 at,
                 answered_at,
@@ -450,7 +452,7 @@ impl State {
                 Ok(())
             }
             Some(Err(error)) if !error.is_slow() || self.seen[index].slow_checks >= MAX_SLOW_CHECKS => {
-                Err(error.to_string())
+                Err(PrimaryLost::CheckFailed(error.clone()))
             }
             _ => Ok(()),
         }

@@ -144,7 +144,10 @@ impl World {
             Event::DelayCheck { address } => self.delayed[address] = Some(self.ask(address)),
             Event::Check { address } => self.check(address),
             Event::Choose => self.choose(),
-            Event::FailStatement => self.node.tracker.drop_primary(&mut self.node.tracker.state(), "refused"),
+            Event::FailStatement => self
+                .node
+                .tracker
+                .drop_primary(&mut self.node.tracker.state(), &PrimaryLost::StatementFailed(String::new())),
             Event::Lookup { address, reaches } => self.look_up(address, reaches),
         }
         self.assert_guarantees();
