@@ -1,11 +1,36 @@
-//! The cache in this process's memory (L1). Its size is limited. It never stores a link that is older than a change it
-//! knows of, and returns a link only shortly after the link was read or known to be current.
+//! The cache of links in this process's memory (L1), which answers most redirects. It also maps aliases to link keys,
+//! and remembers with which link an owner last shortened a target.
 //!
-//! For each changed link, it records the new version as its minimum. A reader that returns from the store with an older
-//! version can neither cache nor use it. The minimum is deleted once no such read can still be in progress.
+//! Links are stored serialized, to save memory, and the most followed ones also unpacked. The cache does no I/O. Its
+//! users store what they have read or written, and `service::changes` tells it twice a second what other nodes have
+//! changed.
 //!
-//! A failover can undo changes, so versions are comparable only within a timeline. Whoever stores something names the
-//! [timeline](MemoryLinkCache::timeline) from before their read or write, and nothing of an earlier one gets in.
+//! # When a cached link stops being used
+//!
+//! - **It changes.** This node's own change replaces it at once. Another node's change removes it when this node reads
+//!   the database's change record, normally within a second.
+//! - **It expires.** That is the safety net for changes that the node doesn't learn of. By default, a link expires 30 s
+//!   after it was last known to be current, and at the latest an hour after it was stored. `MemoryLinkCache::expiry`
+//!   has the exact rules.
+//! - **The whole cache is emptied**, because the node may have missed changes: for example after a failover of the
+//!   database, or when the node reads the change record again after a pause of more than 20 s.
+//! - **It is evicted** to make room.
+//!
+//! None of this concerns a link's own `expires_at`, which the caller checks at each visit.
+//!
+//! # Late readers
+//!
+//! Removing a changed link isn't enough. A request reads version 1 from the database; version 2 is committed, and the
+//! cache removes the link; only then does the request return and store version 1, which no change would remove again.
+//! So for each changed link, the cache keeps the new version as the link's *minimum version* for a minute, and refuses
+//! anything older. That also keeps out the answers of a lagging replica.
+//!
+//! A failover can undo changes, so versions are comparable only within a timeline. Whoever stores a link or an alias
+//! therefore passes the [timeline](MemoryLinkCache::timeline) from before their read or write, and is refused if it has
+//! changed since.
+//!
+//! **Invariant: the cache never stores a link that is older than a change it knows of, and never returns one that has
+//! expired.**
 
 mod hits;
 
@@ -28,13 +53,13 @@ use stint_model::ports::clock::Clock;
 use self::hits::Hits;
 use stint_model::domain::packed_link::{pack, unpack};
 
-/// How long a changed link's minimum version is kept: much longer than any read of the store may
-/// take.
+/// How long a changed link's minimum version is kept: longer than a read of the store may take, or a usable replica may
+/// lag (30 s). For the same time after the cache was emptied, new entries can't be confirmed.
 const MIN_VERSION_KEPT: Duration = Duration::from_mins(1);
 
 /// How long a link is used after it was last known to be current, unless `cache.l1_ttl` is set.
 const UNCONFIRMED_FOR: Duration = Duration::from_secs(30);
-/// No link stays cached longer than this, because nodes aren't told of changes that are made directly with SQL.
+/// How long a link is used at most, however often it is confirmed.
 const MAX_AGE: Duration = Duration::from_hours(1);
 /// A serialized link below this many bytes counts as one entry. Longer links count as several, so that the cache's
 /// memory is limited.
@@ -54,11 +79,14 @@ pub struct MemoryLinkCache {
     /// Link keys by alias. The aliases are bytes, so that a name built in a buffer needs no UTF-8 check.
     aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
+    /// This lock also orders the writes to `links`, `popular` and `aliases`, so that no change can be recorded between
+    /// a check and the insert that depends on it. A cache hit never waits for it.
     min_versions: Mutex<MinVersions>,
     /// Changes only while `min_versions` is locked.
     timeline: AtomicU32,
     /// Whether the cache has something from a server of another timeline.
     is_tainted: AtomicBool,
+    /// The setting `cache.l1_ttl`, which is unset by default.
     ttl: Option<Duration>,
     /// Up to this second of the monotonic clock, all changes of links have been applied to the cache.
     confirmed_at: AtomicU64,
@@ -70,6 +98,7 @@ pub struct MemoryLinkCache {
 #[derive(Clone, Debug)]
 struct Entry {
     link: Arc<Link>,
+    /// The monotonic time at which the link entered this cache, from whichever source. A hit doesn't change it.
     stored_at: Duration,
     weight: u64,
 }
@@ -85,12 +114,13 @@ struct BySize;
 #[derive(Debug, Default)]
 struct MinVersions {
     versions: HashMap<Key, i64>,
+    /// When each minimum version was set, the oldest first.
     noted: VecDeque<(Duration, Key, i64)>,
 }
 
 impl MemoryLinkCache {
     /// A cache for up to `entries` ordinary links, or fewer long ones, and for as many aliases and targets. Links
-    /// expire after `ttl`. Without one, they stay while [`Self::confirm`] is called.
+    /// expire after `ttl`. Without one, they stay for up to an hour, as long as [`Self::confirm`] keeps being called.
     pub fn new(entries: usize, ttl: Option<Duration>, clock: Arc<dyn Clock>) -> Self {
         let popular = entries.min(POPULAR_LINKS);
         let links = Cache::with_weighter(entries, entries as u64, BySize);
@@ -113,16 +143,18 @@ impl MemoryLinkCache {
         }
     }
 
-    /// A cached link. It can be deleted (a tombstone).
+    /// A cached link that hasn't expired. It can be deleted (a tombstone).
     pub fn link(&self, key: Key) -> Option<Arc<Link>> {
         let is_fresh = |entry: &Entry| self.clock.monotonic() < self.expiry(entry.stored_at);
         if let Some(entry) = self.popular.get(&key) {
             self.hits.count(key);
-            return is_fresh(&entry).then_some(entry.link);
+            return if is_fresh(&entry) { Some(entry.link) } else { None };
         }
         let packed = self.links.get(&key)?;
         let entry = packed.unpack(key).filter(is_fresh)?;
-        // The lock keeps the link from being replaced or removed after the check. A visitor doesn't wait for it.
+        // Keep the unpacked copy for the next visitor. The link may have changed while it was being unpacked, and the
+        // copy would then bring the old version back. So check under the lock that `links` still has the same bytes.
+        // If the lock is taken, a later visit makes the copy.
         if let Some(_min_versions) = self.min_versions.try_lock()
             && self.links.peek(&key) == Some(packed)
         {
@@ -139,13 +171,37 @@ impl MemoryLinkCache {
         links.into_iter().take(limit).filter(|(_, hits)| *hits > 0).map(|(key, _)| key).collect()
     }
 
+    /// The monotonic time at which a link that was stored at `stored_at` expires. It is computed at each lookup, so
+    /// [`Self::confirm`] extends the life of all links by writing one number.
+    ///
+    /// There are three lifetimes, and the first that applies counts:
+    ///
+    /// 1. **`cache.l1_ttl` is set:** exactly that long. Operators set it to bound how long a change made with SQL goes
+    ///    unnoticed, so confirmations must not extend it.
+    /// 2. **The link was stored within a minute after the cache was emptied:** 30 s, whatever is confirmed. The cache
+    ///    is emptied when the node may have missed changes, and once at the start, after the first read of the change
+    ///    record. A read that was in progress at that moment can still store an outdated link. If the node has missed
+    ///    that link's change, no minimum version refuses it, and confirmations would keep it for an hour.
+    /// 3. **Otherwise:** until 30 s after it was stored or the cache was last confirmed, whichever is later, but at
+    ///    most an hour after it was stored. Each successful read of the change record confirms the cache, because it
+    ///    has removed every link that changed. The hour is for changes made with SQL, which aren't in the record.
+    ///
+    /// For example, a link that is stored at 12:00:00 normally expires at 13:00:00. If the primary fails at 12:10:00,
+    /// the confirmations stop, and the link expires at 12:10:30. `stint dev` has no change record and never confirms,
+    /// so there it expires at 12:00:30.
     fn expiry(&self, stored_at: Duration) -> Duration {
+        // Read this before `confirmable_from`. A lookup may hold an entry from before the cache was emptied. If it sees
+        // the confirmation that followed, it must also see that the entry can't be confirmed.
         let confirmed_at = Duration::from_secs(self.confirmed_at.load(Ordering::Acquire));
-        match self.ttl {
-            Some(ttl) => stored_at + ttl,
-            None if stored_at.as_secs() < self.confirmable_from.load(Ordering::Acquire) => stored_at + UNCONFIRMED_FOR,
-            None => (stored_at.max(confirmed_at) + UNCONFIRMED_FOR).min(stored_at + MAX_AGE),
+        if let Some(ttl) = self.ttl {
+            return stored_at + ttl;
         }
+        let is_confirmable = stored_at.as_secs() >= self.confirmable_from.load(Ordering::Acquire);
+        if !is_confirmable {
+            return stored_at + UNCONFIRMED_FOR;
+        }
+        let known_current_at = stored_at.max(confirmed_at);
+        (known_current_at + UNCONFIRMED_FOR).min(stored_at + MAX_AGE)
     }
 
     /// Records that all changes up to the monotonic time `at` have been applied. The links still in the cache were
@@ -169,7 +225,8 @@ impl MemoryLinkCache {
         self.timeline.load(Ordering::Acquire)
     }
 
-    /// If the timeline is another one, empties the cache and drops all minimum versions. Read the change record again afterwards.
+    /// If the timeline is another one, empties the cache and drops all minimum versions. Read the change record
+    /// again afterwards.
     pub fn set_timeline(&self, timeline: u32) {
         let mut min_versions = self.min_versions.lock();
         if self.timeline.swap(timeline, Ordering::AcqRel) != timeline {
@@ -178,7 +235,8 @@ impl MemoryLinkCache {
         }
     }
 
-    /// Stores a link that was read, unless a newer version or timeline was recorded in the meantime.
+    /// Stores a link that was read, unless a newer version or timeline was recorded in the meantime. `timeline` is the
+    /// cache's timeline from before the read.
     pub fn remember(&self, link: &Arc<Link>, timeline: u32) {
         // Holds the lock during the insert, so that no change can be recorded in between.
         let min_versions = self.min_versions.lock();
@@ -187,8 +245,8 @@ impl MemoryLinkCache {
         }
     }
 
-    /// Records a committed change. `link` is the newest version. If the timeline has changed since the write began, the
-    /// change may be lost, so the link is only removed.
+    /// Records a committed change. `link` is its result. If the timeline has changed since the write began, the change
+    /// may be lost, so the link is only removed.
     pub fn note_change(&self, link: &Arc<Link>, timeline: u32) {
         let mut min_versions = self.min_versions.lock();
         if timeline != self.timeline() {
@@ -197,6 +255,7 @@ impl MemoryLinkCache {
             return;
         }
         min_versions.raise(link.key, link.version, self.clock.monotonic());
+        // Two changes of a link can be reported in the opposite order of their commits. The newer one must stay.
         if link.version >= min_versions.get(link.key) {
             self.put(link);
         }
@@ -217,8 +276,7 @@ impl MemoryLinkCache {
     }
 
     fn remove_all(&self) {
-        // A read in progress can still cache an outdated link, and no change would evict it. So links that are cached
-        // soon after this must expire.
+        // A read that is in progress can still store an outdated link. See the second case of `expiry`.
         self.confirmable_from.store((self.clock.monotonic() + MIN_VERSION_KEPT).as_secs(), Ordering::Release);
         self.links.clear();
         self.popular.clear();
@@ -301,6 +359,7 @@ impl MinVersions {
                 break;
             }
             self.noted.pop_front();
+            // If the link has changed again, the newer minimum version stays until its own minute is over.
             if self.get(old) == raised_to {
                 self.versions.remove(&old);
             }
