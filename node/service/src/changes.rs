@@ -1,9 +1,19 @@
-//! Reads the change record twice a second, so that a node's caches don't return outdated links.
+//! Keeps a node's caches current, by following the *change record*: a table in which the primary numbers every change
+//! of a link, and keeps it for an hour. `tasks::changes` calls [`FollowChanges::update`] twice a second.
 //!
-//! **Invariant: the first read after a change becomes visible removes the old version from both caches.** This is true
-//! even if changes with higher numbers were read before, because missing numbers are requested again for as long as the
-//! record would keep them. After a change of the timeline, too long a pause, or a truncation of the record, the
-//! whole record is read again.
+//! An update asks for the changes after the highest number it has seen, and removes the older versions of those links
+//! from the node's memory and from the shared cache. It then *confirms* the cache in memory, which keeps the remaining
+//! links from expiring, and publishes its position in the record. Links that are written to the shared cache carry
+//! this position, so that other nodes can tell which changes they include.
+//!
+//! Numbers are drawn before the commit, so they don't become visible in order: change 7 can appear after change 8, or
+//! never, if it is rolled back. A reader that only asked for numbers above 8 would miss it. So each update also asks
+//! for the numbers that are still missing, for nearly as long as the record would keep them.
+//!
+//! The node starts over, with an empty cache and the whole record, when it can't know what it has missed: after a
+//! failover (a new timeline), after 45 minutes without a read, or when the last change that it read is gone.
+//!
+//! **Invariant: the first read after a change becomes visible removes the old version from both caches.**
 
 #[cfg(test)]
 mod tests;
@@ -50,7 +60,7 @@ pub struct FollowChanges {
     local: Arc<MemoryLinkCache>,
     shared: Arc<dyn SharedCache>,
     progress: FeedProgress,
-    /// The primary's Postgres timeline, which each failover raises. 0 until the whole change record was read once.
+    /// The primary's Postgres timeline, which each failover raises. 0 while the whole change record must be read.
     timeline: u32,
     /// The highest sequence number read from the change record so far.
     seen: i64,
@@ -58,6 +68,7 @@ pub struct FollowChanges {
     newest: Option<Change>,
     /// The sequence numbers below `seen` that haven't appeared, and when each gap was first noticed.
     missing: BTreeMap<i64, Duration>,
+    /// When the last successful read began.
     last_read: Option<Duration>,
 }
 
@@ -108,48 +119,67 @@ impl FollowChanges {
         self.awaited().count()
     }
 
-    /// Reads new changes once. `now` is a monotonic time. Returns false if this failed because the primary's timeline
-    /// is changing.
+    /// Reads new changes once. `now` is the monotonic time before the call. Returns false if this failed because the
+    /// primary's timeline is changing.
+    ///
+    /// Requests use the caches all the while, and the read can fail or hang. So the order matters: what must also
+    /// happen while the primary is down comes before the read, and what declares the caches current comes after it.
     ///
     /// # Errors
     /// [`StoreError`] if the primary doesn't respond. Changes that were read before stay recorded.
     pub async fn update(&mut self, now: Duration) -> Result<bool, StoreError> {
-        if let Some(timeline) = self.feed.later_timeline().filter(|later| (1..*later).contains(&self.local.timeline()))
+        // A replica can show that there was a failover, although this node can't reach the new primary. Both caches
+        // may then have commits that the failover has lost. The cache's timeline is 0 until it is first known.
+        let cached_timeline = self.local.timeline();
+        if let Some(timeline) = self.feed.later_timeline()
+            && cached_timeline != 0
+            && cached_timeline < timeline
         {
-            // The caches may have commits that the failover has lost, and a replica knows better. Until a replay is
-            // finished, the shared cache isn't trusted.
             self.reset();
+            // Stop trusting the shared cache before the cache in memory moves to the new timeline. Otherwise a request
+            // could copy a lost commit from one to the other, where it would pass for one of the new timeline.
             self.shared.begin_replay().await;
             self.local.set_timeline(timeline);
         }
+
+        // While the position is unknown, lookups prefer the primary to replicas, and write nothing to the shared cache.
+        // `has_stalled` is computed first, because `reset` forgets the time of the last read.
         let has_stalled = self.last_read.is_some_and(|at| now > at + STALLED_AFTER);
         if has_stalled {
             self.progress.0.send_replace(FeedPosition::default());
         }
-        if self.last_read.is_some_and(|at| now > at + READ_ALL_AFTER) {
+        let may_have_missed_changes = self.last_read.is_some_and(|at| now > at + READ_ALL_AFTER);
+        if may_have_missed_changes {
             self.reset();
         }
-        if self.timeline == 0 {
-            if !self.read_all(now).await? {
-                return Ok(false);
-            }
-        } else if !self.read_new(now).await? {
+
+        let is_caught_up = if self.timeline == 0 { self.read_all(now).await? } else { self.read_new(now).await? };
+        if !is_caught_up {
             return Ok(false);
         }
+
+        // During a stall, a link may have come from a replica that lacks a change which this node had already read,
+        // and whose minimum version has expired. No later change would remove that link, so it must be gone before
+        // the confirmation extends its life.
         if has_stalled {
-            // Links that were read from replicas in the meantime may be outdated.
             self.local.clear();
         }
+        // The confirmation is for the time before the read, because a change that was committed during the read may
+        // not have been in it.
         self.local.confirm(now);
         self.last_read = Some(now);
+        // Publish the position only after its changes are in the cache's minimum versions. A request that sees it
+        // takes any replica's answer that isn't below the minimum version to include all changes up to it.
         self.progress.0.send_replace(self.position());
+
+        // A replay reads the whole record, and can fail. It comes last, so that the steps above don't depend on it.
         if self.shared.needs_replay() {
             self.replay().await?;
         }
         Ok(true)
     }
 
-    /// Reads the changes since the last read.
+    /// Applies the changes since the last read to both caches. Returns false if the timeline is changing.
     async fn read_new(&mut self, now: Duration) -> Result<bool, StoreError> {
         self.missing.retain(|_, since| now < *since + READ_ALL_AFTER);
         loop {
@@ -164,6 +194,7 @@ impl FollowChanges {
                 return self.read_all(now).await;
             }
             self.note_locally(&page.changes);
+            // A shared cache that needs a replay gets these changes with all others, at the end of `update`.
             if !page.changes.is_empty() && !self.shared.needs_replay() {
                 self.shared.note_changes(page.timeline, &pairs(&page.changes)).await;
             }
@@ -186,7 +217,7 @@ impl FollowChanges {
         self.reset();
         let (feed, shared) = (Arc::clone(&self.feed), Arc::clone(&self.shared));
         let mut full_read = FullRead::begin(&*feed, &*shared).await?;
-        // Only now, because the shared cache with the old timeline's links is no longer trusted.
+        // As in `update`, the timeline changes only after `begin` has ended the trust in the shared cache.
         self.local.set_timeline(full_read.timeline);
         self.seen = full_read.after;
         while let Some(changes) = full_read.next().await? {
@@ -218,7 +249,9 @@ impl FollowChanges {
             self.local.clear();
         }
         self.progress.0.send_replace(FeedPosition::default());
-        (self.timeline, self.seen, self.last_read) = (0, 0, None);
+        self.timeline = 0;
+        self.seen = 0;
+        self.last_read = None;
         self.newest = None;
         self.missing.clear();
     }
@@ -229,15 +262,18 @@ impl FollowChanges {
         }
     }
 
+    /// Advances `seen`, and remembers each number that it skips as missing.
     fn track_numbers(&mut self, changes: &[Change], now: Duration) {
         for change in changes {
             self.missing.remove(&change.seq);
             let most = i64::try_from(MAX_MISSING).unwrap_or(i64::MAX);
-            for number in (self.seen + 1).max(change.seq - most)..change.seq {
+            let first_skipped = (self.seen + 1).max(change.seq - most);
+            for number in first_skipped..change.seq {
                 self.missing.insert(number, now);
             }
             if change.seq > self.seen {
-                (self.seen, self.newest) = (change.seq, Some(*change));
+                self.seen = change.seq;
+                self.newest = Some(*change);
             }
         }
         while self.missing.len() > MAX_MISSING {
@@ -245,6 +281,7 @@ impl FollowChanges {
         }
     }
 
+    /// A position promises that all changes up to it were applied. So with 6 and 8 read and 7 awaited, it is 6.
     fn position(&self) -> FeedPosition {
         let first_awaited = self.awaited().next();
         FeedPosition { timeline: self.timeline, seq: first_awaited.map_or(self.seen, |number| number - 1) }

@@ -1,5 +1,12 @@
-//! Finds the link for a code or alias. It looks in the node's memory, the shared cache, a replica and the primary, in
-//! this order, but a distant replica comes last. Concurrent requests for the same link share one read.
+//! Finds the link for a code or an alias, and decides whether a visitor may follow it.
+//!
+//! A lookup has two steps. `look_up` turns the name into a link key: a code is decrypted, and an alias is looked up.
+//! `find_key` then finds the row with that key. If the row is a *pointer*, which reserves the new name of a renamed
+//! link, the second step is repeated for that link. Aliases and rows are sought in the node's memory, the shared cache,
+//! a replica and the primary, in this order, but a distant replica comes last. Concurrent requests for the same link
+//! share one read.
+//!
+//! `paths` decides which name a longer path means, and `domains` which names a host serves.
 //!
 //! **Invariant: an acknowledged link never gets a 404, and after this node has learned of a change, it never returns an
 //! older version.** (If a promoted replica lacks transactions, their links and changes are lost.) It learns of its own
@@ -236,6 +243,15 @@ impl ResolveLinks {
         Ok(found.map(|(link, tier)| Named { link, tier, since, place }))
     }
 
+    /// Finds the row with this key, in the first tier that has a current version.
+    ///
+    /// Requests share a read, so its result can be older than this request. That matters in two cases, in which the
+    /// link is read again:
+    ///
+    /// - The read found nothing. But the link may have been created, and its creator told so, between the start of
+    ///   the read and this request, which must then not get a 404.
+    /// - The read found version 1, and this node has meanwhile learned of version 2. Whoever made that change may be
+    ///   the one who is asking.
     async fn find_key(&self, key: Key) -> Outcome {
         if let Some(link) = self.tiers.local().link(key) {
             return Ok(Some((link, Tier::L1)));
@@ -243,15 +259,17 @@ impl ResolveLinks {
         for _ in 0..ATTEMPTS {
             let shared = self.flights.read(key, || self.read(key)).await;
             match shared.outcome? {
-                // The link may have been created after the shared read began and before this request arrived.
+                Some((link, tier)) => {
+                    let is_current = link.version >= self.tiers.local().min_version(key);
+                    if is_current {
+                        return Ok(Some((link, tier)));
+                    }
+                }
                 None if shared.joined => {}
                 None => return Ok(None),
-                Some((link, tier)) if link.version >= self.tiers.local().min_version(key) => {
-                    return Ok(Some((link, tier)));
-                }
-                Some(_) => {}
             }
         }
+        // A read of the primary that begins now is recent enough, whatever happens to the link meanwhile.
         Ok(self.store.find(key).await?.map(|link| (Arc::new(link), self.store_tier())))
     }
 
@@ -265,7 +283,8 @@ impl ResolveLinks {
         let as_of = self.tiers.as_of();
         let accept = |answer| self.tiers.accept_link(answer, as_of).map(|link| Some((link, Tier::Replica)));
         if !as_of.position.is_known() {
-            // Nothing shows how old a replica's version is. It is only better than an error.
+            // The node isn't following the change record, so it lacks the minimum versions that would reveal an
+            // outdated answer of a replica. Such an answer is only better than an error.
             return match self.read_primary(key, as_of).await {
                 Err(error) => accept(self.store.find_on_replica(key, Replicas::All).await).ok_or(error),
                 found => found,
@@ -276,6 +295,8 @@ impl ResolveLinks {
         if let Some(found) = accept(near) {
             return Ok(found);
         }
+        // A replica that lacks the link may only be lagging, so the primary decides. If the primary fails or is slow,
+        // the other replicas are asked too, but only a link that they find counts, never a miss.
         let last_resort = async { accept(self.store.find_on_replica(key, others).await) };
         // Boxed, so that the future of a cached redirect stays small.
         Box::pin(hedge(self.read_primary(key, as_of), NEXT_SERVER_AFTER, last_resort)).await
@@ -319,7 +340,8 @@ impl ResolveLinks {
         Box::pin(self.read_alias(alias)).await
     }
 
-    /// Reads an alias's key from a replica or the primary, and caches it.
+    /// Reads an alias's key from a replica or the primary, and caches it. Within a timeline, an alias never moves to
+    /// another key. So unlike in [`Self::read`], a key that a lagging replica has found can't be outdated.
     async fn read_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
         let as_of = self.tiers.as_of();
         let accept = |answer| self.tiers.accept_alias(alias, answer, as_of).map(Some);
@@ -329,7 +351,11 @@ impl ResolveLinks {
             return Ok(found);
         }
         let primary = async {
-            Ok(self.store.find_alias(alias).await?.inspect(|key| self.tiers.remember_alias(alias, *key, as_of)))
+            let found = self.store.find_alias(alias).await?;
+            if let Some(key) = found {
+                self.tiers.remember_alias(alias, key, as_of);
+            }
+            Ok(found)
         };
         let last_resort = async { accept(self.store.find_alias_on_replica(alias, others).await) };
         hedge(primary, NEXT_SERVER_AFTER, last_resort).await
@@ -348,6 +374,8 @@ impl ResolveLinks {
         }
     }
 
+    /// Asks the primary whether a link with a visit limit has a visit left, and uses it up if `count` is set. The
+    /// cached link can't tell, because other nodes count visits too.
     async fn admit(&self, key: Key, count: bool) -> Result<VisitOutcome, BatchError> {
         if count {
             return Box::pin(self.count_visit(key)).await;
@@ -360,6 +388,8 @@ impl ResolveLinks {
         })
     }
 
+    /// Replaces the cached link with the primary's version. Otherwise the caller's next attempt would find the same
+    /// outdated copy, until this node has read the change record.
     async fn refresh(&self, key: Key) -> Result<(), StoreError> {
         let as_of = self.tiers.as_of();
         if let Some(link) = self.store.find(key).await? {
@@ -390,5 +420,5 @@ where
 fn possible_name(domain: Option<DomainId>, name: &str) -> Option<Alias> {
     let name = compose(name);
     let is_free = !is_reserved(&name) || (domain.is_some() && !OwnWords::of(&name).is_empty());
-    (is_well_formed(&name) && is_free).then(|| Alias::from_stored(name.into_owned()))
+    if is_well_formed(&name) && is_free { Some(Alias::from_stored(name.into_owned())) } else { None }
 }

@@ -1,4 +1,8 @@
-//! Allows only one read per key at a time. Concurrent requests for the same key share its result.
+//! Allows only one read per link at a time, so that a popular link that has left the cache costs one read, and not one
+//! for each visitor. The first request puts an empty cell into a map and fills it; later requests wait for that cell.
+//!
+//! A request that joins a read gets a result that may be older than the request itself. [`SharedRead::joined`] tells
+//! the caller, which must decide whether that is good enough.
 
 use std::collections::HashMap;
 use std::future::Future;

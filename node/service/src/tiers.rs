@@ -1,7 +1,12 @@
-//! The caches in front of the store: this process's memory, and the cache that all nodes share.
+//! Reads and fills the two caches in front of the store: this process's memory (L1), and the cache that all nodes
+//! share (L2).
 //!
-//! A link from the shared cache is used, and copied into this process's memory, only if the process knows of no newer
-//! version. Nothing is cached if the timeline has changed since it was read.
+//! Links change, and the database can fail over, while a read is on its way. So a caller takes an `AsOf` *before* it
+//! reads or writes the store, and passes it in with the result. The cache in memory refuses the result if the timeline
+//! has changed since. The shared cache stores it with that position in the change record, by which other nodes judge
+//! whether it is recent enough. A position from after the read could claim changes that the result lacks.
+//!
+//! A link from the shared cache or a replica is used only if this process knows of no newer version.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,7 +125,9 @@ impl Tiers {
         let timeline = self.local.timeline();
         let link = self.shared.as_ref()?.cache.link(key).await?;
         self.local.remember(&link, timeline);
-        (link.version >= self.local.min_version(key)).then_some(link)
+        // This node may know of a change that hasn't reached the shared cache yet.
+        let is_outdated = link.version < self.local.min_version(key);
+        if is_outdated { None } else { Some(link) }
     }
 
     /// Caches a link that was read from the store or created in it.
@@ -133,13 +140,19 @@ impl Tiers {
 
     /// Caches the link in a replica's answer, and returns it, unless its version is outdated.
     pub(super) fn accept_link(&self, answer: ReplicaAnswer<Link>, as_of: AsOf) -> Option<Arc<Link>> {
-        let is_own = matches!(answer, ReplicaAnswer::Found(_));
+        let is_of_own_timeline = matches!(answer, ReplicaAnswer::Found(_));
+        let link = answer.row()?;
         // A version that passes this check includes every change up to `as_of`, because the cache remembers the link's
         // minimum version for every change that a usable replica could still lack.
-        let link = Arc::new(answer.row().filter(|link| link.version >= self.local.min_version(link.key))?);
-        if is_own {
+        if link.version < self.local.min_version(link.key) {
+            return None;
+        }
+        let link = Arc::new(link);
+        if is_of_own_timeline {
             self.remember(&link, as_of);
         } else {
+            // There is no primary, and the link may be a commit that the failover has lost. It is better than an
+            // error, but it must not reach other nodes, or stay in memory once the change record can be read again.
             self.local.remember(&link, as_of.timeline);
             self.local.taint();
         }
@@ -197,13 +210,16 @@ impl Tiers {
     pub(super) fn reusable(&self, owner: OwnerId, domain: Option<DomainId>, url: &TargetUrl) -> Option<Arc<Link>> {
         let (key, version) = self.local.target(owner, url.hash(&Tags::default()).on(domain))?;
         let can_reuse = |content: &LinkContent| content.is_plain() && content.url == *url;
-        self.local.link(key).filter(|link| link.version == version && link.content.as_ref().is_some_and(can_reuse))
+        let link = self.local.link(key)?;
+        if link.version == version && link.content.as_ref().is_some_and(can_reuse) { Some(link) } else { None }
     }
 
     /// Remembers that the owner can reuse this link when it shortens the same URL again. Does nothing in a fleet,
     /// because another node may change or delete the link at any moment.
     pub(super) fn remember_reusable(&self, link: &Link) {
-        if let Some(content) = link.content.as_ref().filter(|_| !self.has_other_nodes()) {
+        if let Some(content) = &link.content
+            && !self.has_other_nodes()
+        {
             let hash = content.url.hash(&Tags::default()).on(link.domain());
             self.local.remember_target(link.owner, hash, link.key, link.version);
         }
@@ -211,6 +227,7 @@ impl Tiers {
 
     /// The shared cache, if the position in the change record is known.
     fn shared_at(&self, as_of: AsOf) -> Option<&dyn SharedCache> {
-        self.shared.as_ref().filter(|_| as_of.position.is_known()).map(|shared| &*shared.cache)
+        let shared = self.shared.as_ref()?;
+        if as_of.position.is_known() { Some(&*shared.cache) } else { None }
     }
 }

@@ -45,7 +45,7 @@ impl ResolveLinks {
         path: &str,
     ) -> Result<Option<Located>, StoreError> {
         let newest = domains.newest();
-        let names = newest.map_or(NameSet::FIRST, |_| domains.names_of_request(host));
+        let names = if newest.is_some() { domains.names_of_request(host) } else { NameSet::FIRST };
         let found = self.locate(names, path).await?;
         match &found {
             Some(located) if located.place.depends_on() <= newest => return Ok(found),
@@ -93,7 +93,11 @@ impl ResolveLinks {
             }
         }
         let found = self.find_candidate(name, unconfirmed).await?;
-        found.filter(|named| named.place.is_in(names)).map_or(own, |named| Ok(Some(named)))
+        match found {
+            Some(found) if found.place.is_in(names) => Ok(Some(found)),
+            // An error of the first lookup counts only now, because an inherited name would have made it irrelevant.
+            _ => own,
+        }
     }
 
     fn key_in_memory(&self, name: &str) -> Option<Key> {
