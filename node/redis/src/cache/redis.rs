@@ -132,6 +132,9 @@ impl RedisLinkCache {
     }
 
     /// Looks up a value, if it can be trusted, and counts a hit or miss.
+    ///
+    /// The trust is checked again after the read. Meanwhile, the node may have learned of a failover, or failed to
+    /// record a change in Redis, and the value may then be outdated.
     async fn find<T>(
         &self,
         name: &[u8],
@@ -150,7 +153,8 @@ impl RedisLinkCache {
         } else {
             None
         };
-        if found.is_some() { &counters.hits } else { &counters.misses }.increment(1);
+        let counter = if found.is_some() { &counters.hits } else { &counters.misses };
+        counter.increment(1);
         found
     }
 

@@ -14,8 +14,8 @@ use super::trust::Session;
 use super::{Fetched, Shared, value};
 use crate::server::{Connection, KeySpace, within};
 
-/// The TTL of a minimum version, which keeps older versions of a link out of Redis. It is much longer than a write may be
-/// queued, or a replica may lag.
+/// The TTL of a minimum version, which keeps older versions of a link out of Redis. It is much longer than a write
+/// may be queued, or a replica may lag.
 const MIN_VERSION_KEPT: Duration = Duration::from_mins(10);
 /// The TTL of a node's *bookmark*, its counter in Redis that reveals data loss. Each recorded change renews it. If it
 /// expires, the node assumes data loss and begins a new session.

@@ -66,7 +66,8 @@ impl Shared {
             self.metrics.dropped_untrusted.increment(batch.count() as u64);
             return;
         };
-        let (mut values, mut is_announced) = (Vec::new(), false);
+        let mut values = Vec::new();
+        let mut is_announced = false;
         for waiting in batch {
             match self.to_store(waiting, &scope) {
                 Some(Stored::Value(name, bytes)) => values.push((name, bytes)),
@@ -83,6 +84,10 @@ impl Shared {
         }
     }
 
+    /// What to send to Redis for a queued write. `None` if the write must be dropped.
+    ///
+    /// A link can change while its write waits in the queue. The minimum version in Redis would refuse the old value,
+    /// but it expires. So a write that has waited too long is dropped, and so is one that this node knows is outdated.
     fn to_store(&self, waiting: Waiting, scope: &TrustScope) -> Option<Stored> {
         let is_late = self.clock.monotonic() > waiting.since + MAX_WAIT;
         match waiting.write {
@@ -90,13 +95,20 @@ impl Shared {
             Write::Link(link, as_of) => {
                 let stamp = Stamp { version: link.version, as_of };
                 let is_stale = link.version < self.local.min_version(link.key);
+                if is_late || is_stale || !stamp.fits(scope) {
+                    return None;
+                }
                 let name = self.names.link(link.key);
-                (!is_late && !is_stale && stamp.fits(scope))
-                    .then(|| Stored::Value(name.clone(), value::encode_link(&name, &link, as_of)))
+                let bytes = value::encode_link(&name, &link, as_of);
+                Some(Stored::Value(name, bytes))
             }
             Write::Key(name, key, as_of) => {
+                let stamp = Stamp { version: 0, as_of };
+                if is_late || !stamp.fits(scope) {
+                    return None;
+                }
                 let bytes = value::encode_key(&name, key, as_of);
-                (!is_late && Stamp { version: 0, as_of }.fits(scope)).then_some(Stored::Value(name, bytes))
+                Some(Stored::Value(name, bytes))
             }
         }
     }
