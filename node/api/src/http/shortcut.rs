@@ -1,7 +1,12 @@
 //! Answers the most frequent requests in front of the router, which would add a large part to their cost: redirects,
-//! new links, and requests for IDs. Metrics, clicks and responses are the same, except for the headers for CORS.
+//! new links, and requests for IDs.
 //!
-//! Links that have the name of one of Stint's own pages are found here too, because the router would take their paths.
+//! The server first offers a request to [`Routes::redirect`], which answers from memory without a future or any
+//! middleware. If that declines, [`Routes::answer`] recognizes the other frequent requests by their method and path,
+//! and calls their handlers directly. Whatever it doesn't recognize goes to the router. Links that have the name of one
+//! of Stint's own pages are found here too, because the router would take their paths.
+//!
+//! Metrics, clicks and responses are the same as through the router, except for the headers for CORS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

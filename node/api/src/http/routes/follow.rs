@@ -1,4 +1,10 @@
-//! `GET /{code}` follows a link. `GET /{code}+` shows where it leads.
+//! Answers visitors: `GET /{code}` follows a link, `GET /{code}+` shows where it leads, and `POST /{code}` submits its
+//! password.
+//!
+//! There are two ways to a redirect, and both ask [`decide`]. `http::shortcut` first tries [`from_memory`], which never
+//! waits, and answers only if the link is in memory and has neither options nor a visit limit. Every other request gets
+//! to [`try_answer`], which finds the link wherever it is, checks the password, applies the options, and counts the
+//! visit against the limit. Both ways end by handing the click to the collector.
 
 mod decision;
 mod options;
@@ -180,6 +186,10 @@ pub(crate) async fn unlock(State(api): State<Arc<Api>>, request: Request) -> Res
 
 /// Answers a GET if its link is in memory and the decision is [`Decision::Redirect`]. `None` in all other cases, which
 /// [`follow`] handles.
+///
+/// [`follow`] then starts from the beginning. So everything that can still return `None` comes before the metrics and
+/// the click, which would otherwise count twice. The rate limit is the last check, so that a request that is passed on
+/// for another reason doesn't use up two of the visitor's requests.
 pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
     let newest = api.short_domains.newest();
     let names = if newest.is_some() {
@@ -227,6 +237,10 @@ async fn answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Re
 }
 
 /// One attempt to follow or preview a link. `None` if the link has changed meanwhile, and the caller must retry.
+///
+/// The password and the target are taken from a cached copy, before the primary counts the visit. If the primary then
+/// finds that the link no longer has a limit, the copy was outdated, and the same edit may have added a password or
+/// changed the target. So all checks are repeated, not only the count.
 async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Option<Response>, Problem> {
     let path = request.uri.path().trim_start_matches('/');
     let bare = trim_punctuation(path);
@@ -285,19 +299,27 @@ struct Attempt<'a> {
 
 impl Attempt<'_> {
     /// Counts the visit, and redirects to `url`. `None` if the link has changed.
+    ///
+    /// A link may allow only one visit, and three kinds of request must not use it up. They only check that a visit is
+    /// left:
+    ///
+    /// - A bot, such as a chat that previews the link before its recipient clicks, gets a page with a button. With
+    ///   `confirm_limited`, everybody does. Pressing the button or sending the link's password shows that the visit is
+    ///   meant.
+    /// - `HEAD` gets the same answer as `GET`.
+    /// - A request in TLS early data may be a replay, so it gets 425, and the client sends it again.
     async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
         let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
-        // If a link has a visit limit, bots get the confirmation page, so that they don't use up visits.
         let is_unlimited = link.content.as_ref().is_some_and(|content| content.limit.is_none());
         let is_deliberate = || is_confirmed(uri) || link.options().password_hash.is_some();
         let is_trusted = || !api.settings.confirm_limited && agent(headers).kind != AgentKind::Bot;
         let may_use_up = is_unlimited || is_deliberate() || is_trusted();
         let uses_up = may_use_up && *method != Method::HEAD;
-        let repeatable = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
-        let follow = api.resolve.follow(link, tier, uses_up && !repeatable).await;
+        let may_be_replay = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
+        let follow = api.resolve.follow(link, tier, uses_up && !may_be_replay).await;
         let Some(follow) = follow.inspect_err(|_| count(api, None))? else { return Ok(None) };
         let Follow::To { link, limited, .. } = follow.clone() else { return Err(self.miss(&follow)) };
-        if limited && uses_up && repeatable {
+        if limited && uses_up && may_be_replay {
             let detail = "each visit of this link counts; send the request again without `Early-Data`";
             return Err(Problem::new(ProblemKind::TooEarly, detail));
         }

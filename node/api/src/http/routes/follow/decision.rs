@@ -1,4 +1,5 @@
-//! The rules of a redirect, without I/O. They are the same for a link in memory and for one that must be read.
+//! Decides whether a link redirects at once, needs further checks, or is refused. It looks only at the link, the time
+//! and the blocked domains, and does no I/O. So the shortcut for links in memory and the full route can share it.
 //!
 //! **Invariant: after [`Decision::Redirect`], no caller checks anything else about the link.** So a rule that is added
 //! here applies to every visit, wherever the link was found.
@@ -51,6 +52,9 @@ impl Screened {
 }
 
 /// Decides about a request for `link` at the time `now`.
+///
+/// The link may have been cached for an hour. Its start, its expiry and the blocked domains are checked here at each
+/// visit, because they take effect without a change of the link, which would remove it from the caches.
 #[inline]
 pub(super) fn decide(
     _: Screened,

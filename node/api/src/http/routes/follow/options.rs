@@ -32,6 +32,8 @@ pub(super) async fn check_password(
         return Ok(());
     };
     if let Some(password) = given.and_then(|given| given.parse().ok()) {
+        // Checking a password is slow on purpose, and any stranger can ask for it. So this wait must not count as the
+        // server being slow.
         log_fields::set_waiting_since(None);
         let _permit = api.capacity.password_checks.try_take(account::party(), 1)?;
         if api.passwords.check(account::party(), password, hash).await? {
@@ -60,7 +62,7 @@ pub(super) fn destination(
     now: UnixMs,
 ) -> Option<TargetUrl> {
     let url = by_rules(api, request, options, now).unwrap_or(url);
-    let query = request.uri.query().filter(|_| options.forward_query).unwrap_or_default();
+    let query = if options.forward_query { request.uri.query().unwrap_or_default() } else { "" };
     if rest.is_empty() && query.is_empty() {
         return Some(url.clone());
     }
