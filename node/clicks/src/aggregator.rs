@@ -1,8 +1,12 @@
-//! Aggregates visits into counts per link, and buffers the counts until they are sent. The counts contain nothing by
+//! Aggregates visits into counts by link and quarter hour, and buffers the counts until they are sent.
+//!
+//! Each visit raises its link's tally, and adds its *details* to it: a hash of the visitor, the country, the browser,
+//! the referrer and so on. So a thousand clicks on one link leave the node as one count. The counts contain nothing by
 //! which a visitor could be recognized on another day.
 //!
-//! The number of buffered links is limited, and so is the memory for details such as referrers. An owner who exhausts a
-//! limit loses clicks or details, but other owners don't. Counts are sent round-robin by owner.
+//! While neither Redis nor the database takes counts, they pile up here. So the number of buffered links is limited,
+//! and so is the memory for details. An owner who exhausts a limit loses clicks or details, but owners with little
+//! traffic don't. Counts are taken round-robin by owner, so that one owner's backlog doesn't delay the others.
 
 #[cfg(test)]
 mod tests;
@@ -89,8 +93,15 @@ struct Describer {
 
 impl Budget {
     /// Whether an owner who already uses `own` may use more.
+    ///
+    /// With a plain limit, one owner with many busy links would make everybody lose clicks. So small owners may exceed
+    /// it. There can be any number of them, which is why they too must stop at twice the limit.
     const fn allows(&self, own: usize) -> bool {
-        self.used < self.limit || (own < self.limit.div_ceil(SMALL_SHARE) && self.used / 2 < self.limit)
+        if self.used < self.limit {
+            return true;
+        }
+        let is_small_owner = own < self.limit.div_ceil(SMALL_SHARE);
+        is_small_owner && self.used / 2 < self.limit
     }
 }
 
@@ -134,7 +145,9 @@ impl ClickAggregator {
     fn count(&mut self, visit: &Collected<'_>) {
         let client = visit.profile.map(|profile| (profile, self.agents.find(profile.agent)));
         let is_person = visit.is_person && client.is_none_or(|(_, agent)| agent.kind == AgentKind::Person);
-        let (quarter, person) = (Quarter::of(visit.at), client.filter(|_| is_person));
+        let quarter = Quarter::of(visit.at);
+        // Bots are counted, but without details.
+        let person = if is_person { client } else { None };
         let (key, owner_id, domain) = match &visit.clicked {
             Clicked::Link(key, owner_id, domain) => ((*key, quarter), *owner_id, *domain),
             Clicked::Missing(code) => {
@@ -157,6 +170,8 @@ impl ClickAggregator {
                 place.insert(LinkClicks { tags, domain, tally: Tally::default() })
             }
             Entry::Vacant(_) => {
+                // The click is dropped. An owner without links must not stay in `owners`: `take_link` would take the
+                // empty entry for the end of the buffer, while `is_empty` would say that there is more.
                 if owner.order.is_empty() {
                     self.owners.remove(&owner_id);
                 }
@@ -180,18 +195,26 @@ impl ClickAggregator {
     }
 
     /// Removes and returns buffered counts, until the sum of their `Count::cost` reaches `room`.
+    ///
+    /// Each count names the groups for which it also counts: its owner, its tags, and its short domain.
     pub(super) fn take(&mut self, room: usize) -> Vec<Count> {
-        let (mut counts, mut used) = (Vec::new(), 0);
+        let mut counts = Vec::new();
+        let mut used = 0;
         let has_further_domains = self.domains.as_ref().is_some_and(|domains| domains.has_further());
         while used < room
             && let Some((owner, (key, quarter), link)) = self.take_link()
         {
-            let owners = [Some(owner), None].into_iter();
-            let on_domain = owners.clone().filter(|_| link.domain.is_some() || has_further_domains);
-            let on_domain = on_domain.map(|owner| Subject::domain(owner, link.domain));
-            let on_further = owners.filter(|_| link.domain.is_some()).map(Subject::further_domains);
             let mut groups = Groups { owner: Some(owner), others: link.tags };
-            groups.others.extend(on_domain.chain(on_further));
+            // Each domain has one total for this owner, and one for all owners (`None`). A link without a `domain` is
+            // on the first domain, whose history is derived by subtracting the total of all further domains.
+            let owners = [Some(owner), None];
+            let is_on_further_domain = link.domain.is_some();
+            if is_on_further_domain || has_further_domains {
+                groups.others.extend(owners.map(|owner| Subject::domain(owner, link.domain)));
+            }
+            if is_on_further_domain {
+                groups.others.extend(owners.map(Subject::further_domains));
+            }
             let count =
                 Count { subject: Subject::link(key), period: Period::Quarter(quarter), tally: link.tally, groups };
             used += count.cost();

@@ -1,8 +1,11 @@
-//! Collects the visits of this process until they are counted. This only copies them: everything else happens later,
-//! and no visitor waits for it.
+//! Buffers the visits of this process until the sender task takes them, ten times a second.
 //!
-//! Each thread has a list of its own, so that threads don't wait for each other. What visitors send is in memory for a
-//! fraction of a second, and is never stored or sent anywhere.
+//! [`Collector::record`] runs during a redirect, so it only copies: the visit goes into a list, and its headers into
+//! one byte vector beside the list. Parsing, hashing and counting happen later, in `aggregator`. Each thread has a
+//! buffer of its own, so that threads don't wait for each other. If a buffer is full, further visits are dropped,
+//! because a redirect must not wait for statistics.
+//!
+//! What visitors send is in memory for a fraction of a second, and is never stored or sent anywhere.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -42,7 +45,6 @@ pub struct Collector {
 pub struct Visit<'a> {
     /// When the request was answered.
     pub at: UnixMs,
-    /// What the visitor asked for.
     pub target: Target,
     /// The query of the redirect's target URL. Its UTM parameters are counted, unless the short URL has the same
     /// parameters.
@@ -103,6 +105,9 @@ pub(super) enum Clicked {
 }
 
 /// A buffer of visits. Their strings share one byte vector, so that adding a visit rarely allocates.
+///
+/// A visit stores only the lengths of its strings. So [`Visits::read`] must take them in the order in which
+/// [`Visits::add`] has appended them: the four of the profile, the tags, and the UTM parameters.
 #[derive(Debug, Default)]
 pub(super) struct Visits {
     list: Vec<StoredVisit>,
@@ -144,6 +149,7 @@ impl Collector {
         let bytes = visits.texts.len();
         if visits.list.len() < MAX_VISITS && bytes < MAX_BYTES {
             visits.add(visit);
+            // Only the visit that crosses the mark wakes the sender, so that the later ones don't pay for it again.
             let is_half_full =
                 visits.list.len() == MAX_VISITS / 2 || (bytes < MAX_BYTES / 2 && visits.texts.len() >= MAX_BYTES / 2);
             drop(visits);
@@ -229,8 +235,10 @@ impl Visits {
         };
         for (number, stored) in (1..).zip(self.list) {
             let profile = stored.profile.map(|StoredProfile { sender, country, lengths }| {
-                let (agent, referrer) = (next_text(lengths[0]), next_text(lengths[1]));
-                let (language, query) = (next_text(lengths[2]), next_text(lengths[3]));
+                let agent = next_text(lengths[0]);
+                let referrer = next_text(lengths[1]);
+                let language = next_text(lengths[2]);
+                let query = next_text(lengths[3]);
                 Profile { sender, country, agent, referrer, language, query }
             });
             let StoredVisit { at, clicked, tags_length, utm_length, is_person, is_scan, .. } = stored;

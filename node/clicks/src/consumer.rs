@@ -1,6 +1,9 @@
-//! Reads the chunks of click counts that any node has sent to the Redis stream, appends them to the database's queue,
-//! and removes them from the stream after the commit. A chunk that is too large for one transaction is appended in
-//! subchunks.
+//! Moves chunks of click counts from the Redis stream, to which all nodes send them, into the database's queue.
+//!
+//! The nodes read the stream as one consumer group, so Redis gives each entry to one node, and lists it as *pending*
+//! until that node acknowledges it. A node reads some entries, appends their chunks to the queue, and removes the
+//! entries after the commit. If an entry stays pending for `claim_after`, any node claims it and does the same. A chunk
+//! that is too large for one transaction is appended in subchunks.
 //!
 //! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or subchunk is
 //! recognized by its number. So a node may die or forget an entry at any moment: it stays in the stream, and a node
@@ -102,8 +105,7 @@ enum Verdict {
     Count(ClickChunk),
     /// Another node has already processed and deleted the entry.
     Settled,
-    /// Leave the entry in the stream: its format is too new for this node, or this node doesn't know the database's
-    /// time yet.
+    /// Leave the entry in the stream: its format is too new for this node.
     Leave,
     Damaged,
     Stale,
@@ -167,9 +169,11 @@ impl Consumer {
 
     /// Reads one batch of entries, writes it to the database, and acknowledges it. Returns whether more work is
     /// waiting.
+    ///
+    /// Each step runs even if the one before has failed, and the errors are returned only at the end. So entries that
+    /// were read earlier are written although Redis is down, and damaged or stale ones removed although a write fails.
     async fn process_batch(&mut self) -> Result<bool, BatchError> {
         self.release_failed();
-        // Entries that were read earlier are still written to the database if this read fails.
         let read = self.read().await;
         let mut finished = Finished::default();
         let counted = self.count(&mut finished).await;
@@ -204,13 +208,20 @@ impl Consumer {
             self.stream.create_group().await?;
             self.group_created = true;
         }
-        let (count, started) = (self.entries.size(), Instant::now());
-        let entries = self.next_entries(count).await.inspect_err(|_| {
-            self.entries.failed();
-            self.held_cursor = Some("0".to_owned());
-            // Redis may have lost its data, including the group.
-            self.group_created = false;
-        })?;
+        let count = self.entries.size();
+        let started = Instant::now();
+        let entries = match self.next_entries(count).await {
+            Ok(entries) => entries,
+            Err(error) => {
+                self.entries.failed();
+                // Perhaps only the reply was lost. Its entries are then pending for this node, and Redis won't return
+                // them as new ones again.
+                self.held_cursor = Some("0".to_owned());
+                // Redis may also have lost its data, including the group.
+                self.group_created = false;
+                return Err(error);
+            }
+        };
         self.entries.succeeded(entries.len(), started.elapsed());
         self.packed = entries.into();
         self.was_read_full = self.packed.len() >= count;
@@ -242,6 +253,7 @@ impl Consumer {
         }
         if now >= self.next_claim {
             let (cursor, entries) = self.stream.claim(self.options.claim_after, &self.claim_cursor, count).await?;
+            // `XAUTOCLAIM` returns this cursor when it has gone through all pending entries.
             if cursor == "0-0" {
                 self.next_claim = now + self.options.claim_after / 3;
             }
@@ -277,7 +289,11 @@ impl Consumer {
     /// Decodes a stream entry, and queues its clicks for the database. If it has nothing to count, adds it to
     /// `finished`.
     async fn unpack(&mut self, entry: Entry, finished: &mut Finished) -> Result<(), WriteError> {
-        match self.clock.agreed().map_or(Verdict::Leave, |now| judge(&entry, now)) {
+        let Some(now) = self.clock.agreed() else {
+            // Without the database's time, this node can't tell whether the entry is stale. It stays in the stream.
+            return Ok(());
+        };
+        match judge(&entry, now) {
             Verdict::Leave => return Ok(()),
             Verdict::Settled => {}
             Verdict::Count(chunk) if cost_of_chunk(&chunk) <= MAX_COST => {
@@ -285,6 +301,8 @@ impl Consumer {
                 return Ok(());
             }
             Verdict::Count(chunk) => {
+                // Subchunks have IDs of their own, so the database wouldn't recognize them as repeats if the chunk was
+                // already appended whole. It therefore first records which of the two ways this chunk takes.
                 if self.writer.divide(chunk.id, mark(chunk.id)).await? {
                     self.open_entry(&entry, subchunks(chunk));
                     return Ok(());
@@ -329,7 +347,9 @@ impl Consumer {
             None if is_failing => {}
             None => self.metrics.consuming.succeeded(),
         }
-        match (std::mem::replace(&mut self.failing, is_failing), error) {
+        let was_failing = self.failing;
+        self.failing = is_failing;
+        match (was_failing, error) {
             (_, Some(BatchError::Redis(error))) if error.code() == Some("NOGROUP") => {
                 self.metrics.lost_streams.increment(1);
                 tracing::warn!("Redis has lost its data: any clicks that were waiting there are not counted");

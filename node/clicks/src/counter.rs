@@ -1,11 +1,16 @@
-//! Moves clicks from the database's queue into the statistics, in *rounds*. Only the node that holds a lease does so.
+//! Moves clicks from the database's queue into the statistics, in *rounds*. Every node runs a counter that polls the
+//! queue, but only the one that holds a lease counts, so that nodes don't compete for the same rows.
 //!
-//! A round writes each row of statistics about once, however many clicks the row got. So the more there was to count,
+//! A round lists the waiting batches, lets `plan` group them into short transactions, and runs these one after the
+//! other. It writes each row of statistics about once, however many clicks the row got. So the more there was to count,
 //! the longer the pause before the next round. The pause ends early if clicks stop arriving, or if so many arrive that
 //! the statistics would get too late.
 //!
 //! With `clicks.count_interval`, a round also waits until the oldest queued click has this age. That keeps rounds apart
 //! even if different nodes run them.
+//!
+//! The lease only saves work. A batch is deleted in the transaction that counts it, so each click counts once even if
+//! two nodes believe that they hold the lease.
 
 mod plan;
 #[cfg(test)]
@@ -73,8 +78,9 @@ pub(super) struct Counter {
     pub(super) is_standing_by: watch::Sender<bool>,
     /// When this node last acquired or renewed the counting lease. `None` if it doesn't hold the lease.
     leased_at: Option<Instant>,
-    /// The queue's state at the last poll. `changed_at` is when that state last changed, or a round ended.
+    /// The queue's state at the last poll. `None` if it was empty.
     backlog: Option<Backlog>,
+    /// When `backlog` last changed, or a round ended.
     changed_at: Instant,
     next_round: Instant,
     /// When the last round began, and how fast it counted.
@@ -121,21 +127,37 @@ impl Counter {
         }
     }
 
+    /// Polls the queue, counts if a round is due, and waits. Never returns.
+    ///
+    /// The wait only decides when the node looks again, and [`Self::is_round_due`] whether it then counts. Each poll is
+    /// a query on the primary, so a node polls often only while it is the one that must react.
     async fn keep_counting(&mut self) {
         loop {
-            let outcome = self.step().await;
-            if outcome.is_ok() && (self.retries.is_empty() || self.leased_at.is_none()) {
+            if let Err(error) = self.step().await {
+                self.report(&error);
+                sleep(QUIET_AFTER).await;
+                continue;
+            }
+            // A step also returns `Ok` if some of its transactions have failed. Until their batches are counted, that
+            // is no success, unless they have become the job of another node.
+            let holds_lease = self.leased_at.is_some();
+            if self.retries.is_empty() || !holds_lease {
                 self.metrics.counting.succeeded();
             }
-            match outcome {
-                Ok(()) if !self.rest_of_interval().is_zero() => sleep(self.rest_of_interval().min(ASK_EVERY)).await,
-                Ok(()) if self.leased_at.is_some() => sleep(LOOK_EVERY).await,
-                Ok(()) if self.backlog.is_some() => sleep(ASK_EVERY).await,
-                Ok(()) => drop(timeout(IDLE_LOOK_EVERY, self.appended.notified()).await),
-                Err(error) => {
-                    self.report(&error);
-                    sleep(QUIET_AFTER).await;
-                }
+            let rest_of_interval = self.rest_of_interval();
+            if !rest_of_interval.is_zero() {
+                // Clicks are waiting, but no node may count them before `clicks.count_interval` is over.
+                sleep(rest_of_interval.min(ASK_EVERY)).await;
+            } else if holds_lease {
+                // This node counts. It must notice soon that the pause is over, or that clicks have stopped arriving.
+                sleep(LOOK_EVERY).await;
+            } else if self.backlog.is_some() {
+                // Another node counts. This one keeps asking for the lease, to take over if that node dies.
+                sleep(ASK_EVERY).await;
+            } else {
+                // The queue is empty. A node that appends to it wakes its own counter, so the timeout is only for
+                // clicks whose node has stopped before it counted them.
+                drop(timeout(IDLE_LOOK_EVERY, self.appended.notified()).await);
             }
         }
     }
@@ -166,35 +188,50 @@ impl Counter {
         Ok(())
     }
 
-    /// How much longer the queued clicks must wait. A clock that was set back doesn't prolong that.
+    /// How much longer the queued clicks must wait because of `clicks.count_interval`.
+    ///
+    /// The oldest batch's age comes from timestamps, which all nodes share. If the clock is set back, that age stays
+    /// too low, so the time for which this node has seen the batch counts too.
     fn rest_of_interval(&self) -> Duration {
         let waited = self.delay().max(self.oldest_seen_at.elapsed());
-        self.backlog.map_or(Duration::ZERO, |_| self.interval.saturating_sub(waited))
+        if self.backlog.is_some() { self.interval.saturating_sub(waited) } else { Duration::ZERO }
     }
 
+    /// Whether the pause after the last round is over, or no batch has arrived for a second.
+    ///
+    /// The pause was chosen for the last round's traffic. After a surge, a pause of 20 s and the long round after it
+    /// would together make the statistics too late. So every few seconds, this estimates from the last round's speed
+    /// how long the waiting batches will take, and shortens the pause if necessary.
     async fn is_round_due(&mut self) -> Result<bool, WriteError> {
         let (began, speed) = self.last_round;
-        if Instant::now() < self.next_round && self.estimated_at.max(began).elapsed() >= ESTIMATE_EVERY {
+        let is_pausing = Instant::now() < self.next_round;
+        if is_pausing && self.estimated_at.max(began).elapsed() >= ESTIMATE_EVERY {
             self.estimated_at = Instant::now();
             let waiting = in_time(self.queue.batches(BATCHES_PER_OWNER)).await?;
             self.next_round = self.next_round.min(began + speed.longest_pause(&waiting));
         }
-        Ok(Instant::now() >= self.next_round.min(self.changed_at + QUIET_AFTER))
+        let quiet_at = self.changed_at + QUIET_AFTER;
+        Ok(Instant::now() >= self.next_round.min(quiet_at))
     }
 
+    /// Polls the queue. The metric for its delay is updated even if that fails, so that it keeps rising in an outage.
     async fn look(&mut self) -> Result<(), WriteError> {
-        let found = in_time(self.queue.backlog()).await.map(|backlog| {
-            if self.backlog.map(|known| known.since) != backlog.map(|found| found.since) {
+        let found = in_time(self.queue.backlog()).await;
+        if let Ok(backlog) = found {
+            let has_other_oldest = self.backlog.map(|known| known.since) != backlog.map(|found| found.since);
+            if has_other_oldest {
                 self.oldest_seen_at = Instant::now();
             }
-            if std::mem::replace(&mut self.backlog, backlog) != backlog {
+            if self.backlog != backlog {
+                self.backlog = backlog;
                 self.changed_at = Instant::now();
             }
-        });
+        }
         self.metrics.queue_delay.set(self.delay());
-        found
+        found.map(drop)
     }
 
+    /// The age of the oldest batch that was in the queue at the last poll.
     fn delay(&self) -> Duration {
         self.backlog.map_or(Duration::ZERO, |backlog| self.clock.stamp().since(backlog.since))
     }
@@ -203,8 +240,10 @@ impl Counter {
     async fn has_lease(&mut self) -> Result<bool, WriteError> {
         if self.leased_at.is_none_or(|since| since.elapsed() >= ASK_EVERY) {
             let asked = Instant::now();
-            self.leased_at = in_time(self.queue.acquire_lease(self.process, LEASE)).await?.then_some(asked);
-            self.is_standing_by.send_replace(self.leased_at.is_none());
+            let is_granted = in_time(self.queue.acquire_lease(self.process, LEASE)).await?;
+            // The lease began at some moment during the call. Counting from its start keeps the renewal early enough.
+            self.leased_at = if is_granted { Some(asked) } else { None };
+            self.is_standing_by.send_replace(!is_granted);
         }
         Ok(self.leased_at.is_some())
     }
@@ -218,6 +257,11 @@ impl Counter {
         Ok(())
     }
 
+    /// Counts the waiting batches, until all are done, the lease is lost, or the round has taken too long.
+    ///
+    /// A failed transaction doesn't end the round, or one bad batch would hold up all owners after it. Its batches are
+    /// set aside for [`Self::retry`]. A long round lists the queue again, so that a partition whose turn comes late is
+    /// counted up to its newest clicks, with the same number of writes.
     async fn round(&mut self) -> Result<(), WriteError> {
         let began = Instant::now();
         self.drop_excess().await?;
@@ -279,7 +323,8 @@ impl Counter {
                 self.count(&ids).await;
             }
         }
-        if self.retries.is_empty() && std::mem::take(&mut self.is_failing) {
+        if self.retries.is_empty() && self.is_failing {
+            self.is_failing = false;
             tracing::info!("clicks are counted again");
         }
         Ok(())
@@ -311,7 +356,8 @@ impl Counter {
     /// Records a failure. Logs only the first failure in a row, and only if clicks are waiting.
     fn report(&mut self, error: &WriteError) {
         self.metrics.counting.failed(error);
-        if self.backlog.is_some() && !std::mem::replace(&mut self.is_failing, true) {
+        if self.backlog.is_some() && !self.is_failing {
+            self.is_failing = true;
             tracing::warn!(error = %Chain(error), "could not count clicks; trying again");
         }
     }

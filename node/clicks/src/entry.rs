@@ -51,7 +51,11 @@ pub(super) fn decode(bytes: &[u8]) -> Result<ClickChunk, Unreadable> {
         DAYS_ONLY => read_older(rest, count_of_day),
         _ => None,
     };
-    let counts = counts.filter(|_| seq >= 1 && i64::try_from(seq).is_ok()).ok_or(Unreadable::Damaged)?;
+    let counts = counts.ok_or(Unreadable::Damaged)?;
+    let is_valid_seq = seq >= 1 && i64::try_from(seq).is_ok();
+    if !is_valid_seq {
+        return Err(Unreadable::Damaged);
+    }
     Ok(ClickChunk { id: ChunkId { process, seq }, counts })
 }
 
@@ -59,7 +63,8 @@ fn read_older<C: DeserializeOwned>(bytes: &[u8], count: fn(C) -> Option<Count>) 
     let (counts, rest) = postcard::take_from_bytes::<Vec<C>>(bytes).ok()?;
     let counts: Vec<Count> = counts.into_iter().map(count).collect::<Option<_>>()?;
     let is_sorted = counts.is_sorted_by(|one, next| (one.subject, one.period) < (next.subject, next.period));
-    (rest.is_empty() && is_sorted && counts.iter().all(Count::is_possible)).then_some(counts)
+    let is_valid = rest.is_empty() && is_sorted && counts.iter().all(Count::is_possible);
+    if is_valid { Some(counts) } else { None }
 }
 
 fn count((subject, quarter, people, bots, visitors, values): WireCount) -> Option<Count> {

@@ -1,6 +1,6 @@
 //! Turns redirects into click statistics, in the background. Begin with [`start`], which connects these stages:
 //!
-//! 1. `collector` buffers each visit in memory, and `aggregator` aggregates the visits into counts per link.
+//! 1. `collector` buffers each visit in memory, and `aggregator` turns the visits into counts per link.
 //! 2. `sender` sends the counts to a Redis stream in *chunks*, ten times a second.
 //! 3. `consumer` moves each chunk exactly once to a queue in the database. Without Redis, or while the consumer lags,
 //!    the sender appends to that queue directly.

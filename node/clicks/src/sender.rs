@@ -1,8 +1,11 @@
-//! Sends the collected clicks to the Redis stream. If that fails, it writes them to the database, and if that fails
-//! too, it keeps them in memory and retries.
+//! The task that gets clicks out of the node's memory. Ten times a second, it moves the collected visits into the
+//! aggregator, packs the counts into numbered *chunks*, and sends these to the Redis stream. If that fails, it writes
+//! them to the database, and if that fails too, it keeps them in memory and retries.
 //!
-//! A chunk keeps its ID, however often and wherever it is sent, so retries are idempotent. Chunks are built only when
-//! they can be sent. Until then, clicks wait in the `ClickAggregator`, which serves owners round-robin.
+//! A send that times out may still have arrived. So a chunk never changes and keeps its ID, however often and wherever
+//! it is sent, and the database ignores an ID that it already has. It follows that no further clicks can be merged into
+//! a chunk. So chunks are built only when there is room to send them. Until then, clicks wait in the
+//! [`ClickAggregator`], where more clicks on the same link take little more memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -76,7 +79,10 @@ impl Sender {
         !self.aggregator.is_empty() || self.delivery.writer.chunks().next().is_some()
     }
 
-    /// Sends one batch of chunks, and returns whether any were accepted. Keeps draining the collector while it waits.
+    /// Sends one batch of chunks, and returns whether any were accepted.
+    ///
+    /// A send can hang for seconds, and the collector drops visits once its buffers are full. So this keeps moving them
+    /// into the aggregator while it waits.
     async fn send_and_collect(&mut self) -> bool {
         let to_stream = self.delivery.can_stream() && !self.delivery.should_bypass_stream();
         self.delivery.take_chunks(&mut self.aggregator, to_stream);
@@ -92,7 +98,8 @@ impl Sender {
 
     /// Returns when Redis or the database has taken all clicks, or when both have failed for long enough.
     async fn send_the_rest(&mut self) {
-        let (mut give_up_at, mut report_at) = (None, Instant::now() + REPORT_EVERY);
+        let mut give_up_at = None;
+        let mut report_at = Instant::now() + REPORT_EVERY;
         while self.has_more() {
             if Instant::now() >= report_at {
                 report_at = Instant::now() + REPORT_EVERY;
@@ -104,7 +111,10 @@ impl Sender {
             if self.delivery.deliver(to_stream).await {
                 continue;
             }
-            if Instant::now() >= *give_up_at.get_or_insert_with(|| Instant::now() + self.options.stop_patience) {
+            // The patience runs from the first failure, so that a long backlog alone doesn't use it up.
+            let now = Instant::now();
+            let deadline = *give_up_at.get_or_insert(now + self.options.stop_patience);
+            if now >= deadline {
                 let lost = self.waiting();
                 self.delivery.metrics.shed.increment(lost);
                 tracing::error!(lost, "the last clicks are lost: neither Redis nor the database accepted them");
@@ -131,8 +141,16 @@ impl Delivery {
         writer: Writer<()>,
         metrics: ClickMetrics,
     ) -> Self {
-        let (last_seq, stream_paused_until, failing) = (0, None, false);
-        Self { process, last_seq, stream, is_stream_behind, writer, metrics, stream_paused_until, failing }
+        Self {
+            process,
+            last_seq: 0,
+            stream,
+            is_stream_behind,
+            writer,
+            metrics,
+            stream_paused_until: None,
+            failing: false,
+        }
     }
 
     fn can_stream(&self) -> bool {
@@ -140,7 +158,8 @@ impl Delivery {
     }
 
     /// Whether to write straight to the database because the stream has a backlog. The stream is FIFO, so all owners'
-    /// clicks would wait behind the busiest owner's.
+    /// clicks would wait behind the busiest owner's. But once a write to the database has failed, the stream is used
+    /// again, because clicks are safer there than in this node's memory.
     fn should_bypass_stream(&self) -> bool {
         self.is_stream_behind.load(Ordering::Relaxed) && self.writer.failed().len() == 0
     }
@@ -170,7 +189,10 @@ impl Delivery {
     async fn send_to_stream(&mut self) -> bool {
         let (ids, entries): (Vec<ChunkId>, Vec<Vec<u8>>) =
             self.writer.chunks().take(CHUNKS_AT_ONCE).map(|chunk| (chunk.id, encode(chunk))).unzip();
-        let Some(stream) = self.stream.as_ref().filter(|_| !ids.is_empty()) else { return false };
+        let Some(stream) = &self.stream else { return false };
+        if ids.is_empty() {
+            return false;
+        }
         let outcome = stream.add(&entries).await;
         self.metrics.streaming.note(&outcome);
         match outcome {
@@ -197,14 +219,17 @@ impl Delivery {
         match self.writer.write().await {
             Ok(written) => {
                 self.metrics.direct.increment(written.len() as u64);
-                if !written.is_empty() && self.writer.failed().len() == 0 && std::mem::take(&mut self.failing) {
+                let has_recovered = !written.is_empty() && self.writer.failed().len() == 0;
+                if self.failing && has_recovered {
+                    self.failing = false;
                     tracing::info!("clicks are written again");
                 }
                 !written.is_empty()
             }
             Err(error) => {
                 self.metrics.queueing.failed(&error);
-                if !std::mem::replace(&mut self.failing, true) {
+                if !self.failing {
+                    self.failing = true;
                     tracing::warn!(error = %Chain(&error), "could not write clicks; keeping them in memory");
                 }
                 false

@@ -18,7 +18,9 @@ pub(super) fn cost_of_chunk(chunk: &ClickChunk) -> usize {
 
 /// Divides counts into subchunks that cost at most [`MAX_COST`], and keeps their order.
 pub(super) fn divide(counts: Vec<Count>) -> Vec<Vec<Count>> {
-    let (mut subchunks, mut subchunk, mut used) = (Vec::new(), Vec::new(), 0);
+    let mut subchunks = Vec::new();
+    let mut subchunk = Vec::new();
+    let mut used = 0;
     for count in counts {
         let cost = count.cost();
         if used + cost > MAX_COST && !subchunk.is_empty() {
@@ -28,7 +30,9 @@ pub(super) fn divide(counts: Vec<Count>) -> Vec<Vec<Count>> {
         used += cost;
         subchunk.push(count);
     }
-    subchunks.extend((!subchunk.is_empty()).then_some(subchunk));
+    if !subchunk.is_empty() {
+        subchunks.push(subchunk);
+    }
     subchunks
 }
 

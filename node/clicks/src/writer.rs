@@ -54,7 +54,8 @@ pub(super) enum WriteError {
 impl<T: Send + Sync> Writer<T> {
     /// A writer that notifies `appended` after each transaction.
     pub(super) fn new(queue: Arc<dyn ClickQueue>, clock: RetentionClock, appended: Arc<Notify>) -> Self {
-        let (waiting, failed) = (VecDeque::new(), VecDeque::new());
+        let waiting = VecDeque::new();
+        let failed = VecDeque::new();
         Self { queue, clock, appended, batch_size: BATCH_SIZE, waiting, failed, retry_at: Instant::now() }
     }
 
@@ -130,6 +131,8 @@ impl<T: Send + Sync> Writer<T> {
         in_time(self.queue.split_chunk(whole, mark, self.clock.stamp())).await
     }
 
+    /// Takes the waiting chunks that fit into one transaction. The first is always taken, or a chunk above the limit
+    /// would block the queue forever.
     fn next_batch(&mut self) -> Vec<(T, ClickChunk)> {
         let mut cost = 0;
         let fitting = self.waiting.iter().take_while(|(_, chunk)| {

@@ -52,6 +52,7 @@ pub(super) fn pause_after(batches: &[Batch]) -> Duration {
 /// waited longest comes first, because a counting round may be cut short.
 fn by_owner(mut batches: Vec<Batch>) -> BTreeMap<Option<OwnerId>, VecDeque<Batch>> {
     batches.sort_unstable_by_key(|batch| batch.id);
+    // Reversed, so that the lowest ID of each partition is inserted last and stays.
     let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.partition), batch.id)).collect();
     batches.sort_by_cached_key(|batch| oldest[&(batch.owner, batch.partition)]);
     let mut owners = BTreeMap::<_, VecDeque<Batch>>::new();
@@ -92,7 +93,8 @@ impl Plan {
     /// Splitting a partition between transactions writes its rows twice, which slows counting just when it lags. So to
     /// end at a partition's boundary, the cost may be as low as half of `room`, or as high as `most`.
     pub(super) fn take(&mut self, room: usize, most: usize) -> (Vec<i64>, usize) {
-        let (mut ids, mut cost) = (Vec::new(), 0);
+        let mut ids = Vec::new();
+        let mut cost = 0;
         while cost < room
             && let Some(batches) = self.owners.front_mut()
             && let Some(partition) = batches.front().map(|batch| batch.partition)
