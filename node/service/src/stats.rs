@@ -1,7 +1,10 @@
-//! The statistics of links: how often, when and by whom they were followed.
+//! Reads the statistics of links: how often, when and by whom they were followed.
 //!
-//! Pages, the API and CSV files all read them in the same way: a [`Selection`] says which clicks, a [`ReportRequest`] says
-//! which days, and [`LinkStats::report`] answers with a [`Report`].
+//! Pages, the API and CSV files all read them in the same way: a [`Selection`] says which clicks, a [`ReportRequest`]
+//! says which days, and [`LinkStats::report`] answers with a [`Report`]. The store has counts by day and quarter hour
+//! in UTC, for each *subject*: a link, or a group such as a tag or an owner. A report reads the rows of the selection's
+//! subjects, and [`Figures`] adds them up into the intervals of the viewer's calendar. Clicks that are still in the
+//! queue aren't included.
 
 mod selection;
 mod sums;
@@ -126,9 +129,11 @@ impl LinkStats {
     async fn history(&self, of: &Selection, calendar: &Calendar, depth: Depth) -> Result<History, ReadError> {
         let mut query = HistoryQuery::new(of.subjects(), calendar, of.campaign.as_deref(), depth);
         if let Source::Links { sums, .. } = of.source {
-            (query.by_subject, query.sums) = (Some(calendar.window()), sums);
+            query.by_subject = Some(calendar.window());
+            query.sums = sums;
         }
-        let (store, first_domain) = (Arc::clone(&self.store), of.first_domain());
+        let store = Arc::clone(&self.store);
+        let first_domain = of.first_domain();
         let read = async move {
             match first_domain {
                 Some(subjects) => history_of_first_domain(&*store, &query, subjects).await,
@@ -176,8 +181,8 @@ impl LinkStats {
         total
     }
 
-    /// The clicks of a single link that count for its total, but for no day: imported ones, and those of days that are no
-    /// longer kept. 0 for other selections.
+    /// The clicks of a single link that count for its total, but for no day: imported ones, and those of days that are
+    /// no longer kept. 0 for other selections.
     pub async fn undated(&self, of: &Selection) -> Result<u64, StoreError> {
         let Source::Single(subject) = &of.source else { return Ok(0) };
         let ClickTotals { total, days } = self.store.clicks(*subject, Day(0)).await?;
@@ -189,7 +194,11 @@ impl LinkStats {
         let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
         let first_of = async |subject| {
             let ClickTotals { total, days } = self.store.clicks(subject, Day(0)).await?;
-            Ok::<_, StoreError>((total > 0).then(|| days.last().map_or(today, |(day, _)| *day)))
+            if total == 0 {
+                return Ok::<_, StoreError>(None);
+            }
+            // The days are sorted newest first.
+            Ok(Some(days.last().map_or(today, |(day, _)| *day)))
         };
         if let Source::Links { links, .. } = &of.source {
             let clicked = self.store.totals(&links.iter().map(|link| link.key).collect::<Vec<_>>()).await?;
@@ -213,7 +222,8 @@ impl LinkStats {
 
     /// Trims the spaces around `tag`, unless the untrimmed spelling has clicks.
     pub async fn spelling<'a>(&self, by: &Permit<ReadLinks>, whose: Whose, tag: &'a str) -> Result<&'a str, ReadError> {
-        let (given, trimmed) = (Selection::tag(by, whose, vec![tag.to_owned()])?, Tag::trim(tag));
+        let given = Selection::tag(by, whose, vec![tag.to_owned()])?;
+        let trimmed = Tag::trim(tag);
         Ok(if tag != trimmed && self.total(&given).await? > 0 { tag } else { trimmed })
     }
 
@@ -231,6 +241,10 @@ impl LinkStats {
 }
 
 /// The clicks of `query` that belong to the first domain. See [`History::on_first_domain`].
+///
+/// The first domain has rows of its own only for the time in which further domains existed. So its clicks are all
+/// clicks minus those of the further domains. Values such as referrers can't be subtracted: they come from its own rows
+/// on the days on which further domains had clicks, and from the rows for all clicks on the other days.
 async fn history_of_first_domain(
     store: &dyn ClickStore,
     query: &HistoryQuery,

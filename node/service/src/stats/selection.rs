@@ -45,7 +45,7 @@ impl Selection {
     /// One link, unless it belongs to another owner.
     pub fn link(by: &Permit<ReadLinks>, link: &Link) -> Result<Self, Denied> {
         let selection = Self::of_subject(by.caller.owner, Subject::link(link.key));
-        by.caller.may_touch(link.owner).then_some(selection).ok_or(Denied::OtherOwners)
+        if by.caller.may_touch(link.owner) { Ok(selection) } else { Err(Denied::OtherOwners) }
     }
 
     /// The links of all owners or of one, on any domain or on one.
@@ -65,8 +65,9 @@ impl Selection {
 
     /// The selection of requests for unknown codes, if this selection is unfiltered: all owners, domains and campaigns.
     pub fn with_missing_codes(&self) -> Option<Self> {
-        (self.subjects() == [Subject::ALL] && self.first_domain().is_none() && self.campaign.is_none())
-            .then(|| Self::of_subject(self.viewer, Subject::MISSING))
+        let is_unfiltered =
+            self.subjects() == [Subject::ALL] && self.first_domain().is_none() && self.campaign.is_none();
+        if is_unfiltered { Some(Self::of_subject(self.viewer, Subject::MISSING)) } else { None }
     }
 
     /// Only the clicks with this `utm_campaign`, in any letter case. Nothing but their number and their sources is known.

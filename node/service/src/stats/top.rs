@@ -163,7 +163,8 @@ impl LinkStats {
     /// All links that match `filter`. `None` if there are too many to count one by one.
     pub(super) async fn all_of(&self, filter: &LinkFilter) -> Result<Option<Vec<Link>>, StoreError> {
         let page = self.lists.newest(filter, "", false, None, MAX_EXACT + 1).await?;
-        Ok(page.next.is_none().then_some(page.links))
+        let is_complete = page.next.is_none();
+        Ok(if is_complete { Some(page.links) } else { None })
     }
 
     /// The links to count, the most promising first, and whether there are others with clicks.
