@@ -101,10 +101,11 @@ impl RecentEntries {
     pub(crate) fn lacks_since_ms(&self, seen: Position) -> Option<u64> {
         let at = self.0.partition_point(|applied| applied.index < seen.index);
         if let Some(applied) = self.0.get(at) {
-            // A higher index means that the log has passed `seen`, but that its position isn't remembered: it is too
-            // old, or was part of a snapshot. So there is nothing to compare. That is normal for a node that was cut
-            // off for a while, and must not cost a skip of billions of IDs. The price is that a rollback goes unnoticed
-            // if the log has grown this far again before any node reports it.
+            // `applied` is the first remembered entry at or after the index of `seen`. If it comes after, the log had
+            // an entry at that index, but this member can't compare it: it is too old, or was part of a snapshot. That
+            // is normal for a node that was cut off for a while, so it counts as no loss and causes no skip. The price
+            // is that a rollback goes unnoticed if, before any node reports it, the log has grown past the lost entry's
+            // index again and this member has also forgotten the new entry at that index.
             let is_forgotten = applied.index > seen.index;
             if is_forgotten || *applied == seen {
                 return None;
@@ -112,7 +113,7 @@ impl RecentEntries {
         }
         // The log ends before `seen`, or has another entry in its place. The entries just before that place may have
         // been written after the rollback, and counting from them would make the loss seem shorter than it is. Their
-        // timestamps give them away, because they are later than that of `seen`.
+        // timestamps give them away: if the clocks are right, they are later than that of `seen`.
         let last_before_loss = self.0.range(..at).rev().find(|applied| applied.clock_ms <= seen.clock_ms);
         Some(last_before_loss.map_or(0, |applied| applied.clock_ms))
     }

@@ -1,16 +1,17 @@
 //! Detects that a majority of the members was rolled back, for example to snapshots of their volumes.
 //!
-//! Such a group can't notice the loss by itself: its log is consistent, and only ends too early. But running nodes
-//! remember. With each answer, the leader sends the [`Position`] of its last entry, and the node sends that back with
-//! its next call. If the log lacks that entry, the leader skips IDs as after a restore. If no node has kept running,
-//! nothing here detects the rollback.
+//! Such a group can't notice the loss by itself: its log is consistent, and only ends too early. But its clients, the
+//! nodes that ask it for IDs, remember. With each answer, the leader sends the [`Position`] of its last entry, and the
+//! node sends that back with its next call. If the log lacks that entry, the leader skips IDs as after a restore. Until
+//! such a call arrives, the group may repeat IDs. If no node has kept running, nothing here detects the rollback.
 //!
 //! Members also compare positions with each other, to find one that wasn't rolled back and still has the lost entries.
 //! That member must stop. Raft can't repair it, because Raft never replaces an applied entry, and treats entries with
 //! the same term and index as identical.
 //!
 //! Guarantees: the leader skips IDs before it answers the command of a node that has seen a lost entry. If the clocks
-//! are right, it does so once, however many nodes have seen lost entries.
+//! are right, it does so once, however many nodes have seen lost entries. The exception is a node that calls so late
+//! that the leader no longer remembers its own entry at that index: see `RecentEntries::lacks_since_ms`.
 
 use stint_idgen::allocator::Loss;
 
@@ -33,7 +34,10 @@ pub(crate) struct OtherHistory {
 
 impl Group {
     /// As the leader, checks that the log still has the entry that a node has `seen`. If a rollback has lost it, skips
-    /// all IDs that the lost entries may have granted. If it has only lost answers from memory, closes the windows.
+    /// all IDs that the lost entries may have granted.
+    ///
+    /// Ordered IDs that the leader issues from its windows leave no log entry. So this also compares the number of such
+    /// answers, and closes the windows if the node knows of more than the leader does.
     pub(crate) async fn check_for_rollback(&self, seen: Option<Progress>) -> Result<(), CoordinationError> {
         let Some(Progress { position: seen, from_memory }) = seen else { return Ok(()) };
         if self.proposer.windows.lock().notice_rollback(seen.term, from_memory) {
@@ -49,9 +53,11 @@ impl Group {
         // current leader can commit a no-op, and it has then applied all committed entries. So check again after that.
         self.propose(NO_CHANGE).await?;
         let Some(since_ms) = self.lost_since_ms(seen) else { return Ok(()) };
-        // Normally the check above also ends the calls that come after the skip, because the skip has a later timestamp
-        // than the lost entry. But if the clocks were rolled back with the disks, the skip seems to be older. Without
-        // `skipped_to_ms`, each call that names a lost entry would then skip billions of IDs again.
+        // Once a skip is committed, `lost_since_ms` normally returns `None`, because the skip has a later timestamp
+        // than the lost entry. But if the clocks were rolled back with the disks, the skip can seem to be older, and
+        // each further call that names the entry would cause the largest skip again. `skipped_to_ms` prevents that for
+        // this entry and all earlier ones. A later lost entry still causes another skip, and so can a change of leader,
+        // because the value is only in this member's memory.
         if seen.clock_ms <= *skipped_to_ms {
             return Ok(());
         }

@@ -3,8 +3,9 @@
 //! calls.
 //!
 //! Guarantees: votes and entries reach the disk in the order of the queue. A write is acknowledged only once it is on
-//! disk. After the first failed write, all further writes fail without being tried: nobody knows how much of it has
-//! reached the disk, and later entries could leave a hole in the log.
+//! disk. After the first failed write, all further writes fail without being tried. A transaction is atomic, but an
+//! error doesn't tell whether it was committed. The queue may already hold the entries that follow it, and if the
+//! transaction is lost, writing those would leave a hole in the log.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};

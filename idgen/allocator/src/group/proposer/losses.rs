@@ -25,7 +25,7 @@ impl Proposer {
 
     /// Commits a command that skips IDs, as an entry of its own.
     async fn skip(&self, command: Command) -> Answer {
-        // The skip doesn't pass through `Windows::plan`, which would otherwise close the windows.
+        // `Windows::plan` closes the windows when it sees a skip, but this one bypasses it. So close them here.
         self.windows.lock().close_all();
         self.append(self.stamp(false)?, vec![command]).await
     }

@@ -3,7 +3,8 @@
 //! A *window* is a range of a namespace's counters that the leader has committed in advance. If a `Take` fits into the
 //! window, it is answered from there. Otherwise the leader enlarges the command, commits it, and keeps the surplus in
 //! the window. The log contains only ordinary commands, so the other members know nothing of windows. If the leader
-//! dies, the rest of its windows becomes a gap.
+//! dies, the rest of its windows becomes a gap. The next leader continues at the namespace's committed floor, which is
+//! at or above the end of every window. So its IDs are higher than all that the old leader can have issued.
 //!
 //! The proposer handles each batch in three steps: [`Windows::plan`] decides how each command gets its reply, the
 //! proposer proves that it still leads, and [`Windows::answer`] takes the IDs out of the windows. So a window answers a
@@ -154,7 +155,8 @@ impl Windows {
         plan.0.iter().filter_map(reply_for).collect()
     }
 
-    /// Closes all windows before the next batch. Their IDs are never issued.
+    /// Makes the next [`Self::plan`] close all windows, whose remaining IDs then become a gap. A batch that is already
+    /// planned still gets its IDs from them.
     pub(super) const fn close_all(&mut self) {
         self.must_close = true;
     }
