@@ -158,8 +158,11 @@ impl Delivery {
     }
 
     /// Whether to write straight to the database because the stream has a backlog. The stream is FIFO, so all owners'
-    /// clicks would wait behind the busiest owner's. But once a write to the database has failed, the stream is used
-    /// again, because clicks are safer there than in this node's memory.
+    /// clicks would wait behind the busiest owner's, whereas the aggregator serves the owners in turn.
+    ///
+    /// The bypass is suspended while there are chunks whose write to the database has failed. They may exist only in
+    /// this node's memory, and would be lost with it, so the next send offers them to the stream first. Once they are
+    /// delivered, the bypass resumes if the stream is still behind.
     fn should_bypass_stream(&self) -> bool {
         self.is_stream_behind.load(Ordering::Relaxed) && self.writer.failed().len() == 0
     }

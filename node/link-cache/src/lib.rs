@@ -2,8 +2,8 @@
 //! and remembers with which link an owner last shortened a target.
 //!
 //! Links are stored serialized, to save memory, and the most followed ones also unpacked. The cache does no I/O. Its
-//! users store what they have read or written, and `service::changes` tells it twice a second what other nodes have
-//! changed.
+//! users store what they have read or written. About twice a second, `service::changes` reads the database's *change
+//! record*, which lists the changes of links, and tells the cache what other nodes have changed.
 //!
 //! # When a cached link stops being used
 //!
@@ -25,9 +25,9 @@
 //! So for each changed link, the cache keeps the new version as the link's *minimum version* for a minute, and refuses
 //! anything older. That also keeps out the answers of a lagging replica.
 //!
-//! A failover can undo changes, so versions are comparable only within a timeline. Whoever stores a link or an alias
-//! therefore passes the [timeline](MemoryLinkCache::timeline) from before their read or write, and is refused if it has
-//! changed since.
+//! A failover can undo changes, so versions are comparable only within a *timeline*, a number that Postgres raises at
+//! each failover. Whoever stores a link or an alias therefore passes the [timeline](MemoryLinkCache::timeline) from
+//! before their read or write, and is refused if it has changed since.
 //!
 //! **Invariant: the cache never stores a link that is older than a change it knows of, and never returns one that has
 //! expired.**
@@ -54,7 +54,8 @@ use self::hits::Hits;
 use stint_model::domain::packed_link::{pack, unpack};
 
 /// How long a changed link's minimum version is kept: longer than a read of the store may take, or a usable replica may
-/// lag (30 s). For the same time after the cache was emptied, new entries can't be confirmed.
+/// lag (30 s). [`MemoryLinkCache::confirm`] also doesn't extend the life of links that are stored within this time
+/// after the cache was emptied.
 const MIN_VERSION_KEPT: Duration = Duration::from_mins(1);
 
 /// How long a link is used after it was last known to be current, unless `cache.l1_ttl` is set.
@@ -190,8 +191,10 @@ impl MemoryLinkCache {
     /// the confirmations stop, and the link expires at 12:10:30. `stint dev` has no change record and never confirms,
     /// so there it expires at 12:00:30.
     fn expiry(&self, stored_at: Duration) -> Duration {
-        // Read this before `confirmable_from`. A lookup may hold an entry from before the cache was emptied. If it sees
-        // the confirmation that followed, it must also see that the entry can't be confirmed.
+        // Load `confirmed_at` before `confirmable_from`. This lookup may have fetched its entry just before another
+        // thread empties the cache, which raises `confirmable_from`, and then confirms it. If this load sees that
+        // confirmation, the next one is sure to see the raised value. In the other order, the lookup could combine the
+        // old `confirmable_from` with the new confirmation, and return an entry that has expired.
         let confirmed_at = Duration::from_secs(self.confirmed_at.load(Ordering::Acquire));
         if let Some(ttl) = self.ttl {
             return stored_at + ttl;

@@ -1,5 +1,6 @@
 //! Keeps a node's caches current, by following the *change record*: a table in which the primary numbers every change
-//! of a link, and keeps it for an hour. `tasks::changes` calls [`FollowChanges::update`] twice a second.
+//! of a link, and keeps it for an hour. `tasks::changes` calls [`FollowChanges::update`] twice a second, and sooner if
+//! another node announces a change.
 //!
 //! An update asks for the changes after the highest number it has seen, and removes the older versions of those links
 //! from the node's memory and from the shared cache. It then *confirms* the cache in memory, which keeps the remaining
@@ -158,9 +159,12 @@ impl FollowChanges {
             return Ok(false);
         }
 
-        // During a stall, a link may have come from a replica that lacks a change which this node had already read,
-        // and whose minimum version has expired. No later change would remove that link, so it must be gone before
-        // the confirmation extends its life.
+        // The read has removed the links that changed during the stall. But an older change can be missing too: this
+        // node reads version 2 of a link, and a replica stops following the primary while it still has version 1. The
+        // cache refuses version 1 for a minute, and may then drop that minimum version. If the stall lasts that long, a
+        // lookup can fall back on the replica and cache version 1. This node doesn't read the change a second time, so
+        // confirmations would keep the outdated link for up to an hour. Emptying the cache first prevents that. It also
+        // removes the links that expired during the stall, which the confirmation would otherwise bring back.
         if has_stalled {
             self.local.clear();
         }
@@ -172,7 +176,8 @@ impl FollowChanges {
         // takes any replica's answer that isn't below the minimum version to include all changes up to it.
         self.progress.0.send_replace(self.position());
 
-        // A replay reads the whole record, and can fail. It comes last, so that the steps above don't depend on it.
+        // A shared cache that may have missed changes is ignored until a *replay* has applied the whole record to it.
+        // The replay can fail, so it comes last, where the steps above don't depend on it.
         if self.shared.needs_replay() {
             self.replay().await?;
         }
