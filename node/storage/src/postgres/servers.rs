@@ -2,17 +2,16 @@
 //!
 //! Each server is checked twice a second. A server is written to only if it accepts writes, belongs to this database,
 //! and is on the highest timeline that any node has seen. A replica is read only if it has the primary's history, and
-//! isn't too far behind. Callers run their own statements, and report failures to this module.
+//! isn't too far behind. `servers/rules.rs` has each rule and its reason. Callers run their own statements, and report
+//! failures to this module.
 
 mod address;
 mod admission;
 mod allowance;
-mod candidates;
 mod check;
 mod deployment_id;
 mod distance;
 mod failed_writes;
-mod forks;
 mod parameters;
 mod pool;
 mod pooler;
@@ -25,13 +24,14 @@ mod rehearsal;
 mod replicas;
 mod restores;
 mod rotation;
+mod rules;
 mod search_path;
-mod seen;
 mod sequences;
 mod server;
 mod snapshots;
 mod standbys;
 mod startup_check;
+mod state;
 mod status;
 mod succession;
 mod tracker;
@@ -50,13 +50,12 @@ use admission::NotAdmitted;
 pub(super) use check::Commits;
 pub use check::StuckCommits;
 use failed_writes::FailedWrites;
-pub(super) use forks::READ_RECORD;
 use parking_lot::Mutex;
 use pool::Pool;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
 use reasons::PrimaryLost;
-pub(super) use record::{JUMP, MOVING};
+pub(super) use record::{JUMP, MOVING, READ_RECORD};
 pub(super) use rotation::ReadReplica;
 use server::Server;
 use sqlx::postgres::{PgConnectOptions, PgPool};

@@ -8,7 +8,7 @@ use stint_model::domain::warning::Warning;
 use tokio::time::Instant;
 
 use super::allowance::Allowance;
-use super::forks::TimelineRecord;
+use super::record::TimelineRecord;
 use crate::postgres::connection::code;
 
 /// Reads everything about a server, with functions that any role may call. It uses the flushed WAL position, because

@@ -16,10 +16,10 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::check::{Commits, Lineage, Role, StuckCommits, check_primary};
-use super::forks::TimelineRecord;
-use super::record::{self, Record};
+use super::record::{self, Record, TimelineRecord};
+use super::state::Candidate;
 use super::succession::{Adopts, Claim, Origin, Outdated, Recorded, Succession, Used};
-use super::tracker::{Candidate, Tracker};
+use super::tracker::Tracker;
 use crate::postgres::connection::{code, lacks_connections};
 use crate::postgres::refusal::is_permanent;
 
@@ -94,7 +94,7 @@ impl Refusal {
 /// Chooses a primary once, by the same rules as [`choose`], but records its timeline nowhere.
 pub(super) async fn rehearse(tracker: &Tracker, deployment: Deployment) {
     let mut chooser = Chooser { tracker, deployment, used: None, diverged: None };
-    let candidates = tracker.state().candidates(tracker);
+    let candidates = tracker.candidates(&mut tracker.state());
     for candidate in candidates {
         let judging = async {
             let (connection, found) = chooser.connect(candidate).await?;
@@ -162,7 +162,7 @@ impl Chooser<'_> {
     /// Makes the first candidate that passes all checks the primary. Returns false if there are candidates, but all
     /// were refused.
     async fn try_candidates(&mut self) -> bool {
-        let mut candidates = self.tracker.state().candidates(self.tracker);
+        let mut candidates = self.tracker.candidates(&mut self.tracker.state());
         let diverged = self.diverged.take();
         candidates.sort_by_key(|candidate| Some(*candidate) == diverged);
         for &candidate in &candidates {
@@ -189,7 +189,7 @@ impl Chooser<'_> {
         }
         let mut state = self.tracker.state();
         // The servers may have changed in the meantime.
-        if used.timeline < state.newest || !state.candidates(self.tracker).contains(&candidate) {
+        if used.timeline < state.newest || !self.tracker.candidates(&mut state).contains(&candidate) {
             return Err(Refusal::Changed);
         }
         self.tracker.use_as_primary(&mut state, candidate, used.timeline, record);

@@ -8,8 +8,8 @@ use tokio::time::{Instant, timeout};
 
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Role, check, hides_log};
-use super::forks::TimelineRecord;
 use super::probe_error::ProbeError;
+use super::record::TimelineRecord;
 use super::server::{CONNECT_DEADLINE, Server};
 use super::snapshots::OldestSnapshot;
 use super::{pooler, sequences, standbys};

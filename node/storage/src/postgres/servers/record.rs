@@ -1,10 +1,16 @@
 //! What a database records about the servers and timelines on which nodes have used it.
+//!
+//! **Invariant: an answer belongs to the timeline that is recorded on the server that gave it.** A replica can have
+//! commits that the primary lacks, after a failover or a recovery. Its position doesn't show that for long, because the
+//! primary soon writes past it. But it never gets the row `timeline` of `settings` that nodes write on the new primary.
 
-use sqlx::PgConnection;
+use std::sync::Arc;
 
-use super::forks::TimelineRecord;
+use sqlx::{PgConnection, Row as _};
+
 use super::restores;
 use super::succession::Recorded;
+use crate::postgres::connection::{code, fetch_unless_locked};
 
 /// How many link keys are skipped after each promotion of a replica: more than a lagging replica may have missed.
 pub(in crate::postgres) const JUMP: i64 = 1 << 28;
@@ -16,6 +22,9 @@ pub(in crate::postgres) const MOVING: &str = "none yet (`stint move` has not fin
 /// Takes the advisory lock under which nodes record timelines. Its number is arbitrary. Without the time limit, a
 /// transaction would stay on the server after its node has given up.
 const LOCK: &str = "SET LOCAL lock_timeout = '4s'; SELECT pg_advisory_xact_lock(495875550836)";
+
+/// Selects a server's [`TimelineRecord`].
+pub(in crate::postgres) const READ_RECORD: &str = "SELECT value FROM settings WHERE name = 'timeline'";
 
 /// Selects a [`Record`]. It includes the timeline in `lanes`, because older releases record it only there. `$1` is
 /// [`restores::SETTING`].
@@ -44,6 +53,11 @@ ON CONFLICT (name) DO UPDATE SET value = excluded.value RETURNING split_part(val
 const JUMP_MARKS: &str = "
 UPDATE lanes SET mark = mark + $2, timeline = $1 WHERE lane IN (1, 2) AND timeline <> $1";
 
+/// The row `timeline` of `settings`: a number, its offset, and when the timeline began. Compare the whole value, because
+/// two promoted replicas can have the same number. It is empty if the server has no such row.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct TimelineRecord(Arc<str>);
+
 /// What nodes have recorded in the tables `settings` and `lanes` about their use of this database.
 #[derive(Debug, sqlx_macros::FromRow)]
 pub(super) struct Record {
@@ -55,6 +69,32 @@ pub(super) struct Record {
     timeline: Option<String>,
     lanes_timeline: Option<i32>,
     has_lanes: bool,
+}
+
+impl TimelineRecord {
+    pub(super) fn new(value: Option<&str>) -> Self {
+        Self(value.unwrap_or_default().into())
+    }
+
+    /// Reads the connected server's record. `None` if that is impossible for now, as while the table is locked.
+    pub(super) async fn read(connection: &mut PgConnection) -> sqlx::Result<Option<Self>> {
+        match fetch_unless_locked(connection, READ_RECORD).await {
+            Ok(rows) => Ok(Some(Self::new(rows.first().map(|row| row.try_get(0)).transpose()?))),
+            // There is no such table, or the role can't read it.
+            Err(error) if code(&error).is_some_and(|code| code.starts_with("42")) => Ok(Some(Self::default())),
+            Err(sqlx::Error::Database(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The timeline, including its offset, or 0.
+    pub(super) fn number(&self) -> u32 {
+        self.0.split(' ').next().and_then(|number| number.parse().ok()).unwrap_or(0)
+    }
+
+    pub(super) fn as_str(&self) -> &str {
+        &self.0
+    }
 }
 
 impl Record {

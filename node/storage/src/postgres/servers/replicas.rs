@@ -1,4 +1,4 @@
-//! Measures how far replicas are behind, and decides whether they can be read.
+//! Measures how far replicas are behind the primary, and whether they are ahead of it.
 //!
 //! A replica's lag begins when this node first sees the primary ahead of what the replica has replayed. So the clocks
 //! of other machines don't matter, and an idle primary causes no lag. While the primary is down, the lag doesn't grow.
@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::check::{Progress, Role};
-use super::forks::TimelineRecord;
-use super::reasons::Exclusion;
+use super::check::Progress;
+use super::record::TimelineRecord;
 
 /// How many WAL positions of the primary are remembered. With two checks a second, they cover more than eight minutes
 /// of steady writing.
@@ -43,7 +42,7 @@ pub(super) struct MeasuredLag {
     pub(super) lag: Duration,
 }
 
-/// The inputs for computing a replica's lag.
+/// The current or last primary, as replicas are compared with it.
 #[derive(Debug)]
 pub(super) struct Measure<'a> {
     /// The primary's recent WAL positions.
@@ -119,36 +118,11 @@ impl Measure<'_> {
         MeasuredLag { behind, lag: behind.map_or(Duration::ZERO, |behind| behind.until(self.until)) }
     }
 
-    /// Whether a replica has replayed more than the primary had written at a later check.
+    /// Whether a replica has replayed more than the primary had written at a later check. An earlier check proves
+    /// nothing, because the primary may have written more since.
     pub(super) fn is_ahead(&self, answered_at: Instant, progress: &Progress) -> bool {
         self.history.position().is_some_and(|primary| progress.replayed > primary)
-            && self.history.seen > Some(answered_at)
-    }
-
-    /// Why a replica with this lag must not be read.
-    pub(super) fn objection(&self, progress: &Progress, lag: Duration) -> Option<Exclusion> {
-        if let (Some(followed), Some(timeline)) = (progress.following, self.timeline)
-            && followed < timeline
-        {
-            return Some(Exclusion::FollowsOlder { followed, timeline });
-        }
-        if lag > self.limit {
-            return Some(Exclusion::Lagging { lag, limit: self.limit, paused: progress.paused });
-        }
-        None
-    }
-
-    /// Why a server that isn't in recovery and isn't the primary in use must not be read. A replica that
-    /// `was_just_promoted` is read on, while the node takes the steps to use it as the primary.
-    pub(super) fn objection_to_primary(&self, role: &Role, was_just_promoted: bool) -> Option<Exclusion> {
-        match role {
-            Role::Primary { timeline, .. } if self.timeline.is_some_and(|newest| *timeline < newest) => {
-                Some(Exclusion::OldPrimary { timeline: *timeline })
-            }
-            Role::Primary { .. } if self.has_primary => Some(Exclusion::SecondPrimary),
-            Role::Primary { writable: true, .. } if !was_just_promoted => Some(Exclusion::UnusedPrimary),
-            Role::Primary { .. } | Role::Replica(_) => None,
-        }
+            && self.history.seen.is_some_and(|seen| seen > answered_at)
     }
 }
 

@@ -1,5 +1,8 @@
-//! Chooses among the replicas that can be read, and connects to them.
+//! Chooses among the replicas that can be read, connects to them, and checks that their answers are current.
+//!
+//! The *rotation* is the list of servers that `rules.rs` allows to be read. The tracker replaces it after each check.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use sqlx::pool::PoolConnection;
@@ -15,7 +18,7 @@ use super::Servers;
 const LOOKUP: Work<'static> = Work { purpose: Purpose::Background, method: "", name: "look up links" };
 /// Answers of another timeline are counted apart. Each replaces the connections, so the next lookup often times out,
 /// and that error would hide the cause.
-pub(super) const OWN_ANSWER: Work<'static> = Work { name: "answer from the primary's timeline", ..LOOKUP };
+const OWN_ANSWER: Work<'static> = Work { name: "answer from the primary's timeline", ..LOOKUP };
 
 /// A replica in the rotation.
 #[derive(Clone, Debug)]
@@ -31,6 +34,14 @@ pub(in crate::postgres) struct ReadReplica {
     /// The lookups that have failed since the replica entered the rotation.
     pub(super) failed_lookups: FailureTracker,
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("its answers are of another timeline than the primary's, so its address leads to a server that has forked")]
+pub(in crate::postgres) struct OtherTimeline;
+
+#[derive(Debug, thiserror::Error)]
+#[error("this node reaches only servers from before the last failover, which may not know of a revocation")]
+struct Superseded;
 
 impl ReadReplica {
     const fn is_among(&self, replicas: Replicas) -> bool {
@@ -93,6 +104,44 @@ impl Servers {
             connecting.spawn(async move { drop(reply.send(acquiring.await)) });
         }
         acquired.await.unwrap_or(Err(sqlx::Error::WorkerCrashed))
+    }
+
+    /// Whether an answer that came with this record, from the server at `index`, is of this node's timeline.
+    ///
+    /// # Errors
+    /// If it isn't, and the primary can be asked instead. The server's connections are then replaced.
+    pub(in crate::postgres) fn judge_answer(&self, index: usize, record: Option<&str>) -> Result<bool, OtherTimeline> {
+        let state = self.tracker.state();
+        let seen = &state.seen[index];
+        let is_own = record == Some(state.record.as_str()) && seen.ahead.is_none();
+        if !is_own && state.current.is_some() {
+            seen.pool.iter().for_each(super::Pool::report_silence);
+            seen.failed_lookups.failed(OWN_ANSWER, OtherTimeline.to_string());
+            return Err(OtherTimeline);
+        }
+        Ok(is_own)
+    }
+
+    /// Without a primary: the timeline of a server that can be read, if it is above that of the last primary.
+    pub(in crate::postgres) fn later_timeline(&self) -> Option<u32> {
+        let state = self.tracker.state();
+        if state.current.is_some() {
+            return None;
+        }
+        let readable = state.seen.iter().filter(|seen| seen.exclusion.is_none());
+        readable.map(|seen| seen.record.number()).max().filter(|timeline| *timeline > state.record.number())
+    }
+
+    /// Fails if there is no primary, and all servers that can be read are superseded.
+    pub(in crate::postgres) fn check_is_current(&self) -> Result<(), StoreError> {
+        if self.tracker.has_primary() {
+            return Ok(());
+        }
+        let rotation = self.tracker.rotation();
+        if rotation.is_empty() || rotation.iter().any(|replica| !replica.is_superseded) {
+            return Ok(());
+        }
+        Err(StoreError::Unavailable { operation: "check an API key or a session", source: Arc::new(Superseded) })
     }
 
     /// A warning for each replica that passes its health checks, but whose lookups keep failing or timing out.

@@ -6,8 +6,7 @@ use stint_model::domain::database::{Cause, Database, Replica, Standbys, WriteBlo
 use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};
-use super::seen::Seen;
-use super::tracker::State;
+use super::state::{Seen, State};
 use super::{ProbeError, Servers};
 
 /// The servers, as this node sees them.
@@ -37,12 +36,12 @@ impl Servers {
     }
 
     fn status_in(&self, state: &State) -> ServersStatus {
-        let in_use = state.current.and(state.last);
+        let in_use = state.in_use();
         let others = self.tracker.servers.iter().zip(&state.seen).enumerate();
         let replica = |(_, (server, seen)): (usize, (&super::Server, &Seen))| Replica {
             server: server.name.clone(),
             is_reachable: matches!(seen.check, Some(Ok(_))),
-            takes_writes: matches!(seen.check, Some(Ok(Check { role: Role::Primary { writable: true, .. }, .. }))),
+            takes_writes: seen.is_writable(),
             was_primary: seen.was_primary,
             lag: seen.lag,
             exclusion: seen.exclusion.as_ref().map(ToString::to_string),

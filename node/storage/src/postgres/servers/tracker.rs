@@ -1,35 +1,30 @@
-//! What is known about all servers: the result of the last check of each, the current primary, and the replicas in use.
+//! Keeps the primary and the rotation of replicas in line with the results of the health checks.
 //!
-//! The watchers report their results here, one at a time. If the primary is no longer one, this module stops using it
-//! immediately. Only [`super::primary`] chooses a new one.
+//! The watchers report their results here, one at a time. For each, the tracker updates the [`State`], gets the
+//! verdicts from [`rules`], and applies them to the pools, the log and the metrics. It can drop the primary at once,
+//! but only [`super::primary`] chooses a new one.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
+use stint_model::domain::database::WriteBlocker;
 use stint_telemetry::failing::FailureTracker;
 use stint_telemetry::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::Primary;
-use super::allowance::Allowance;
-use super::check::{Check, Commits, Lineage, Role, StuckCommits};
-use super::forks::{Rises, TimelineRecord};
+use super::check::{Check, Commits, StuckCommits};
 use super::probe_error::ProbeError;
-use super::reasons::{Exclusion, PrimaryLost};
-use super::replicas::{History, Measure};
+use super::reasons::{Exclusion, NotCandidate, PrimaryLost};
+use super::record::TimelineRecord;
 use super::rotation::ReadReplica;
-use super::seen::{Seen, keep_latest_history};
+use super::rules;
 use super::server::Server;
+use super::state::{Candidate, State};
 use super::succession::era;
-
-/// After this many consecutive health checks have timed out, the node stops using the primary.
-const MAX_SLOW_CHECKS: u32 = 2;
-
-/// A server that says it is a primary: its index in `Tracker::servers`, and its cluster and timeline.
-pub(super) type Candidate = (usize, Lineage);
 
 /// What the watchers, the task that chooses the primary, and callers share.
 #[derive(Debug)]
@@ -47,40 +42,6 @@ pub(super) struct Tracker {
     timelines: watch::Sender<Option<u32>>,
 }
 
-/// The tracker's mutable state, behind its mutex.
-#[derive(Debug, Default)]
-pub(super) struct State {
-    pub(super) seen: Vec<Seen>,
-    /// The index of the server that is used as the primary.
-    pub(super) current: Option<usize>,
-    /// The last server that was the primary, with its cluster and timeline.
-    pub(super) last: Option<Candidate>,
-    /// The timeline of the current or last primary, including the offset that nodes add after a restore or upgrade.
-    pub(super) timeline: u32,
-    /// The timeline record of the current or last primary, and since when the node has it.
-    pub(super) record: TimelineRecord,
-    record_since: Option<Instant>,
-    /// The highest Postgres timeline that any node is known to have used, including the offset for restores and
-    /// upgrades.
-    pub(super) newest: u32,
-    rises: Rises,
-    /// The highest timeline, as Postgres reports it, on which this node has seen a primary of the cluster in use.
-    pub(super) highest: u32,
-    /// The system identifiers of clusters that were replaced, or are only copies.
-    pub(super) foreign: Vec<i64>,
-    /// The server that should be the primary, but can't be written to yet. Until then it is used for reads.
-    pub(super) held_back: Option<Candidate>,
-    /// Whether the `held_back` server will always refuse to record its timeline, for example because a privilege is
-    /// missing.
-    pub(super) is_denied: bool,
-    /// The role's limits at the primary's last successful check. The connection limit may explain why there is no
-    /// primary now.
-    pub(super) allowance: Option<Allowance>,
-    history: History,
-    /// When the primary's clock was last read, and its reading in Unix milliseconds.
-    clock: Option<(Instant, u64)>,
-}
-
 impl Tracker {
     pub(super) fn new(
         servers: Vec<Server>,
@@ -88,15 +49,14 @@ impl Tracker {
         max_lag: Duration,
         metrics: Option<Arc<DatabaseMetrics>>,
     ) -> Self {
-        let not_yet = || Seen { exclusion: Some(Exclusion::NotChecked), ..Seen::default() };
-        let seen = servers.iter().map(|_| not_yet()).collect();
+        let state = Mutex::new(State::new(servers.len()));
         Self {
             servers,
             pool_size,
             checked: Notify::new(),
             max_lag,
             metrics,
-            state: Mutex::new(State { seen, ..State::default() }),
+            state,
             primary: RwLock::default(),
             commits: RwLock::default(),
             rotation: RwLock::new(Arc::new([])),
@@ -132,24 +92,18 @@ impl Tracker {
     /// Records the result of a check.
     pub(super) fn record(&self, index: usize, check: Result<Check, ProbeError>) {
         let mut state = self.state();
-        let seen = &mut state.seen[index];
-        seen.slow_checks = if check.as_ref().is_err_and(ProbeError::is_slow) { seen.slow_checks + 1 } else { 0 };
-        if let Ok(check) = &check {
-            seen.round_trips.note(check.answered_at - check.at);
-            if let Some(record) = &check.record {
-                seen.record = record.clone();
-            }
-        }
-        let was = seen.check.replace(check);
+        let was = state.seen[index].note_check(check);
         self.report(index, was.as_ref(), &state);
+        // The verdict comes first, because the position and the record of a server that has changed aren't the
+        // primary's.
+        self.drop_primary_if_lost(&mut state);
         if state.current == Some(index) {
-            match state.still_primary(index) {
-                Ok(()) => self.keep_primary(&state, index),
-                Err(why) => self.drop_primary(&mut state, &why),
-            }
+            state.update_primary(index);
+            self.keep_primary(&state, index);
         }
-        if let Some(timeline) = state.timeline_seen(index).filter(|_| self.servers[index].may_be_primary) {
-            self.raise(&mut state, timeline);
+        if self.servers[index].may_be_primary {
+            state.note_timeline_of(index);
+            self.drop_primary_if_lost(&mut state);
         }
         self.update_rotation(&mut state);
         drop(state);
@@ -160,7 +114,8 @@ impl Tracker {
     fn keep_primary(&self, state: &State, index: usize) {
         let (server, seen) = (&self.servers[index], &state.seen[index]);
         if let Some(Ok(check)) = &seen.check {
-            match (std::mem::replace(&mut *self.commits.write(), check.commits), check.commits) {
+            let was = std::mem::replace(&mut *self.commits.write(), check.commits);
+            match (was, check.commits) {
                 (Commits::Stuck, Commits::Stuck) => {}
                 (_, Commits::Stuck) => tracing::warn!(server = %server.name, "{StuckCommits}: refusing all changes"),
                 (Commits::Stuck, _) => tracing::info!(server = %server.name, "commits succeed again"),
@@ -184,9 +139,9 @@ impl Tracker {
             return;
         }
         state.newest = newest;
-        state.rises.note(newest);
+        state.rises.note(newest, Instant::now());
         let Some((index, lineage)) = state.last else { return };
-        self.drop_primary(&mut state, &PrimaryLost::NewerInRegister);
+        self.drop_primary_if_lost(&mut state);
         if era(newest) > era(state.timeline) {
             // An operator has replaced the database. The new server may have any system identifier and any timeline.
             state.note_foreign(lineage.system);
@@ -197,12 +152,9 @@ impl Tracker {
         self.servers[index].wake.notify_one();
     }
 
-    /// Records that this node has seen a primary on this timeline of Postgres. Servers on lower timelines are no longer
-    /// used.
-    fn raise(&self, state: &mut State, timeline: u32) {
-        state.highest = state.highest.max(timeline);
-        if state.last.is_some_and(|(_, last)| last.timeline < state.highest) {
-            self.drop_primary(state, &PrimaryLost::NewerPrimary);
+    fn drop_primary_if_lost(&self, state: &mut State) {
+        if let Err(why) = rules::check_primary_in_use(state) {
+            self.drop_primary(state, &why);
         }
     }
 
@@ -213,6 +165,29 @@ impl Tracker {
             tracing::warn!(server = %self.servers[index].name, why, "the database has no primary any more");
             self.install(None);
             self.update_rotation(state);
+        }
+    }
+
+    /// The servers that may replace the current primary, in the order of the configuration. Records why the others that
+    /// say they are a primary are refused.
+    pub(super) fn candidates(&self, state: &mut State) -> Vec<Candidate> {
+        let mut candidates = Vec::new();
+        for (index, verdict) in rules::candidates(state, &self.servers) {
+            match verdict.map_err(NotCandidate::write_blocker) {
+                Ok(lineage) => candidates.push((index, lineage)),
+                Err(Some(why)) => self.refuse(state, index, why),
+                Err(None) => {}
+            }
+        }
+        candidates
+    }
+
+    /// Records why a server is not used as the primary. Logs the reason if it is a new one.
+    pub(super) fn refuse(&self, state: &mut State, index: usize, why: WriteBlocker) {
+        let refused = &mut state.seen[index].refused;
+        if refused.as_ref() != Some(&why) {
+            tracing::warn!(server = %self.servers[index].name, why = %why.detail, "a database server is not used as the primary");
+            *refused = Some(why);
         }
     }
 
@@ -238,15 +213,16 @@ impl Tracker {
         }
         state.highest = state.highest.max(lineage.timeline);
         (state.timeline, state.newest) = (timeline, state.newest.max(timeline));
-        state.rises.note(timeline);
+        let now = Instant::now();
+        state.rises.note(timeline, now);
         state.record = record;
-        state.record_since = Some(Instant::now());
+        state.record_since = Some(now);
         (state.current, state.last, state.held_back) = (Some(index), Some((index, lineage)), None);
         state.foreign.retain(|system| *system != lineage.system);
         (state.seen[index].refused, state.is_denied) = (None, false);
         *self.commits.write() = state.seen[index].commits();
         // Adds the WAL position of the new primary to the history, before replicas are compared with it.
-        let _ = state.still_primary(index);
+        state.update_primary(index);
         self.update_rotation(state);
         self.install(Some(Primary::new(self.servers[index].pool(self.pool_size, Some(lineage)), timeline)));
     }
@@ -268,73 +244,52 @@ impl Tracker {
         }
     }
 
-    /// Decides for each server, except the current primary, whether it can be read.
+    /// Reassesses all servers except the current primary, and publishes those that can be read.
     fn update_rotation(&self, state: &mut State) {
         let now = Instant::now();
-        let until = if state.current.is_some() { now } else { state.history.seen().unwrap_or(now) };
-        let lineage = state.last.map(|(_, lineage)| lineage);
-        let held_back = state.held_back.filter(|(_, held)| state.current.is_none() && held.timeline >= state.highest);
-        let to_primary = state.last.and_then(|(index, _)| state.seen[index].round_trips.fastest());
-        let State { seen, current, history, foreign, record, rises, .. } = state;
-        let measure = Measure {
-            history,
-            until,
-            timeline: lineage.map(|lineage| lineage.timeline),
-            record: record.clone(),
-            has_primary: current.is_some(),
-            limit: self.max_lag,
-        };
-        let judge = |(index, seen): (usize, &mut Seen)| {
-            let is_held_back =
-                held_back.is_some_and(|(held, lineage)| held == index && seen.lineage() == Some(lineage));
-            let is_ours = |system| lineage.map_or(!foreign.contains(&system), |lineage| lineage.system == system);
-            let exclusion = if is_held_back { None } else { seen.why_excluded(is_ours, &measure) };
-            (index, exclusion)
-        };
-        let mut exclusions: Vec<_> =
-            seen.iter_mut().enumerate().filter(|(index, _)| Some(*index) != *current).map(judge).collect();
-        keep_latest_history(seen, record, &mut exclusions);
+        for index in 0..state.seen.len() {
+            // The position of a server of another cluster says nothing about lag or forks.
+            let is_ours = matches!(&state.seen[index].check, Some(Ok(it)) if rules::is_our_cluster(state, it.system));
+            if is_ours && state.current != Some(index) && !rules::is_read_as_pending(state, index) {
+                state.update_replica(index, now, self.max_lag);
+            }
+        }
+        let verdicts = rules::read_verdicts(state, &state.primary_view(now, self.max_lag));
         let mut rotation = Vec::new();
-        for (index, exclusion) in exclusions {
-            let seen = &mut seen[index];
-            self.report_rotation(index, seen.exclusion.as_ref(), exclusion.as_ref());
-            seen.exclusion = exclusion;
+        for (index, verdict) in verdicts {
+            let seen = &mut state.seen[index];
+            self.report_rotation(index, seen.exclusion.as_ref(), verdict.as_ref().err());
+            seen.exclusion = verdict.err();
             // Connections from before an outage are useless after it.
             if let Some(pool) = seen.pool.take_if(|pool| seen.exclusion.is_some() || pool.is_silent()) {
                 pool.close();
             }
             if seen.exclusion.is_none() {
-                rotation.push(self.read_replica(index, seen, to_primary, rises));
+                rotation.push(self.read_replica(state, index, now));
             } else {
                 seen.failed_lookups = FailureTracker::default();
             }
         }
-        if let Some(index) = *current {
-            seen[index] = Seen {
-                check: seen[index].check.take(),
-                slow_checks: seen[index].slow_checks,
-                round_trips: std::mem::take(&mut seen[index].round_trips),
-                was_primary: true,
-                record: record.clone(),
-                ..Seen::default()
-            };
-        }
+        state.reset_primary();
         self.measure(state);
         *self.rotation.write() = rotation.into();
     }
 
-    /// The rotation's entry for a server. `to_primary` is the round-trip time of the current or last primary.
-    fn read_replica(&self, index: usize, seen: &mut Seen, to_primary: Option<Duration>, rises: &Rises) -> ReadReplica {
+    /// The rotation's entry for a server. Creates its pool if it has none.
+    fn read_replica(&self, state: &mut State, index: usize, now: Instant) -> ReadReplica {
+        let to_primary = state.last.and_then(|(primary, _)| state.seen[primary].round_trips.fastest());
+        let seen = &mut state.seen[index];
         let server = &self.servers[index];
         let is_distant = seen.round_trips.is_distant(to_primary);
-        match (std::mem::replace(&mut seen.is_distant, is_distant), is_distant) {
+        let was_distant = std::mem::replace(&mut seen.is_distant, is_distant);
+        match (was_distant, is_distant) {
             (false, true) => tracing::info!(server = %server.name, "a replica is distant: lookups prefer the primary"),
             (true, false) => tracing::info!(server = %server.name, "a replica is no longer distant"),
             _ => {}
         }
         let pool = seen.pool.get_or_insert_with(|| server.pool(self.pool_size, None)).connections.clone();
         pool.set_connect_options(server.options());
-        let is_superseded = rises.supersede(&seen.record);
+        let is_superseded = state.rises.supersede(&seen.record, now);
         ReadReplica {
             index,
             pool,
@@ -373,6 +328,7 @@ impl Tracker {
         }
     }
 
+    /// Logs only when a server enters or leaves the rotation, because the lag in a verdict changes with every check.
     fn report_rotation(&self, index: usize, was: Option<&Exclusion>, is: Option<&Exclusion>) {
         let server = &self.servers[index].name;
         match (was, is) {
@@ -381,80 +337,6 @@ impl Tracker {
             }
             (Some(_), None) => tracing::info!(%server, "a database server is used for reads"),
             _ => {}
-        }
-    }
-}
-
-impl State {
-    /// The current time in Unix milliseconds by the primary's clock, extrapolated from its last reading.
-    pub(super) fn database_ms(&self) -> Option<u64> {
-        let (told_at, unix_ms) = self.clock?;
-        Some(unix_ms + u64::try_from(told_at.elapsed().as_millis()).ok()?)
-    }
-
-    /// Whether the next check of a primary should read its timeline record. That of the primary in use is known, but if a
-    /// replica has another one, a node that shares no timelines with this one may have replaced it.
-    pub(super) fn needs_record_of(&self, index: usize) -> bool {
-        self.current != Some(index) || self.seen.iter().any(|seen| seen.is_replica() && seen.record != self.record)
-    }
-
-    /// Uses a server for reads until it can be written to.
-    pub(super) fn hold_back(&mut self, candidate: Candidate) {
-        self.held_back = Some(candidate).filter(|(_, lineage)| !self.foreign.contains(&lineage.system));
-    }
-
-    /// Whether there is no primary only because the server permanently refuses this node's statements.
-    pub(super) fn denies_writes(&self) -> bool {
-        self.is_denied && self.held_back.is_some_and(|(index, lineage)| self.seen[index].lineage() == Some(lineage))
-    }
-
-    /// Marks a database cluster as replaced or a copy, so that its servers aren't read while the node has no cluster in
-    /// use.
-    pub(super) fn note_foreign(&mut self, system: i64) {
-        if !self.foreign.contains(&system) {
-            self.foreign.push(system);
-        }
-    }
-
-    /// The last known WAL position of the current or last primary.
-    pub(super) fn last_position(&self) -> u64 {
-        self.history.position().unwrap_or(0)
-    }
-
-    /// The timeline of a server, if it is a primary of the database cluster in use.
-    fn timeline_seen(&self, index: usize) -> Option<u32> {
-        let system = self.last.map(|(_, lineage)| lineage.system);
-        let lineage = self.seen[index].lineage()?;
-        (Some(lineage.system) == system).then_some(lineage.timeline)
-    }
-
-    /// Whether the server in use is still the same primary. If so, records its WAL position.
-    fn still_primary(&mut self, index: usize) -> Result<(), PrimaryLost> {
-        let Some((_, lineage)) = self.last else { return Ok(()) };
-        match &self.seen[index].check {
-            Some(Ok(check)) if check.lineage() != Some(lineage) => Err(PrimaryLost::Changed),
-            Some(Ok(Check { role: Role::Primary { writable: false, .. }, .. })) => Err(PrimaryLost::ReadOnly),
-            Some(Ok(Check {
-                at,
-                answered_at,
-                unix_ms,
-                role: Role::Primary { position, .. },
-                allowance,
-                record,
-                ..
-            })) => {
-                if let Some(record) = record.as_ref().filter(|it| it.number() > 0 && Some(*at) > self.record_since) {
-                    self.record = record.clone();
-                }
-                self.clock = Some((*answered_at, *unix_ms));
-                self.allowance = *allowance;
-                self.history.note(*at, *position);
-                Ok(())
-            }
-            Some(Err(error)) if !error.is_slow() || self.seen[index].slow_checks >= MAX_SLOW_CHECKS => {
-                Err(PrimaryLost::CheckFailed(error.clone()))
-            }
-            _ => Ok(()),
         }
     }
 }

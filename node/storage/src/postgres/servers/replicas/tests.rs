@@ -1,5 +1,6 @@
 //! The lag of replicas, from simulated check results.
 
+use super::super::rules::check_progress;
 use super::*;
 
 const LIMIT: Duration = Duration::from_secs(30);
@@ -67,8 +68,9 @@ fn a_replica_that_follows_another_primary_is_not_read() {
     let start = Instant::now();
     let history = history(start, &[(0, 100), (2, 100)]);
     let measure = measure(&history, start + seconds(2));
-    let objection =
-        |progress: &Progress| measure.objection(progress, measure.lag(progress, None).lag).map(|why| why.to_string());
+    let objection = |progress: &Progress| {
+        check_progress(progress, measure.lag(progress, None).lag, &measure).err().map(|why| why.to_string())
+    };
     let is_ahead = |checked_at: u64, replayed| measure.is_ahead(start + seconds(checked_at), &at(replayed));
     assert!(objection(&at(100)).is_none() && !is_ahead(1, 100));
     assert!(is_ahead(1, 101));

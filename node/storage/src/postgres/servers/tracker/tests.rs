@@ -1,11 +1,12 @@
 //! Simulated check results, with a clock that the tests control.
 
 use super::super::ServerOptions;
-use super::super::check::Progress;
+use super::super::check::{Lineage, Progress, Role};
 use super::*;
 
 mod cluster;
 mod properties;
+mod verdicts;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -140,7 +141,7 @@ async fn a_replica_that_is_too_far_behind_is_not_read_until_it_has_caught_up() {
 
 #[tokio::test(start_paused = true)]
 async fn no_primary_is_chosen_before_all_possible_ones_were_checked() {
-    let candidate = |tracker: &Tracker| tracker.state().candidates(tracker).first().copied();
+    let candidate = |tracker: &Tracker| tracker.candidates(&mut tracker.state()).first().copied();
     let tracker = tracker();
     tracker.record(0, primary(1, 100));
     assert_eq!(candidate(&tracker), None);

@@ -204,7 +204,7 @@ impl World {
     /// Imitates `Chooser::try_candidates`.
     fn choose(&mut self) {
         let tracker = Arc::clone(&self.node.tracker);
-        let mut candidates = tracker.state().candidates(&tracker);
+        let mut candidates = tracker.candidates(&mut tracker.state());
         let diverged = self.diverged.take();
         candidates.sort_by_key(|candidate| Some(*candidate) == diverged);
         for candidate in candidates {
@@ -241,7 +241,7 @@ impl World {
             tracker.learn(self.register);
         }
         let mut state = tracker.state();
-        if used.timeline < state.newest || !state.candidates(tracker).contains(&candidate) {
+        if used.timeline < state.newest || !tracker.candidates(&mut state).contains(&candidate) {
             return Err(Cause::Starting);
         }
         assert!(self.used.is_none_or(|last| last.timeline <= used.timeline), "the node's timeline has fallen");
