@@ -97,7 +97,12 @@ impl History {
         // The replica is behind all remembered WAL positions. A node that has just started asks the replica how old its
         // data is.
         let before = if self.cold { progress.replay_age.unwrap_or(unknown) } else { Duration::ZERO };
-        Some(was.unwrap_or(Behind { since, before }))
+        // The previous result can reach back further than the history, so it usually stays. But if it began later, the
+        // replica was further on then: it has been rewound, or its address now leads to a replica that lags more.
+        match was {
+            Some(was) if was.since <= since => Some(was),
+            _ => Some(Behind { since, before }),
+        }
     }
 }
 

@@ -64,6 +64,17 @@ fn after_a_promotion_only_replicas_that_were_behind_keep_their_lag() {
 }
 
 #[test]
+fn a_replica_that_falls_back_behind_all_known_positions_does_not_keep_its_short_lag() {
+    let start = Instant::now();
+    let history = history(start, &[(0, 100), (60, 200)]);
+    let measure = measure(&history, start + seconds(61));
+    let was = measure.lag(&at(100), None);
+    assert_eq!(was.lag, seconds(1));
+    let fallen_back = Progress { replay_age: Some(seconds(5)), ..at(99) };
+    assert_eq!(measure.lag(&fallen_back, was.behind).lag, seconds(66));
+}
+
+#[test]
 fn a_replica_that_follows_another_primary_is_not_read() {
     let start = Instant::now();
     let history = history(start, &[(0, 100), (2, 100)]);
