@@ -255,7 +255,7 @@ impl Chooser<'_> {
             return Ok(());
         }
         // The server can already be used for reads while the node waits for the highest known timeline.
-        self.tracker.state().hold_back(candidate);
+        self.tracker.state().set_pending(candidate);
         // For a copy of the database, the highest known timeline must be read first. Using the copy overwrites the rows
         // that identify it as one, so `--adopt-database` wouldn't work later.
         let may_skip = match claim.origin() {
@@ -324,16 +324,16 @@ impl Chooser<'_> {
     /// Records why a server was not chosen. Logs each reason once.
     fn note(&mut self, candidate: Candidate, refusal: &Refusal) {
         let mut state = self.tracker.state();
-        state.held_back = None;
+        state.pending_primary = None;
         state.is_denied = matches!(refusal, Refusal::Recording(error) if is_permanent(error));
         match refusal {
             // A server without free connections isn't used for reads either.
             Refusal::Recording(error) if lacks_connections(error) => {}
             Refusal::Stuck(_) | Refusal::Recording(_) | Refusal::RecordingTooSlow | Refusal::NoRegister { .. } => {
-                state.hold_back(candidate);
+                state.set_pending(candidate);
             }
             // Allows reads, so that the startup checks find the same problem and stop the node with a better message.
-            Refusal::NoSchema | Refusal::OtherCodeKey if self.used.is_none() => state.hold_back(candidate),
+            Refusal::NoSchema | Refusal::OtherCodeKey if self.used.is_none() => state.set_pending(candidate),
             Refusal::NoSchema
             | Refusal::OtherCodeKey
             | Refusal::Outdated(Outdated::Replaced | Outdated::Empty | Outdated::NotAdopted { .. }) => {

@@ -113,7 +113,7 @@ impl Servers {
     pub(in crate::postgres) fn judge_answer(&self, index: usize, record: Option<&str>) -> Result<bool, OtherTimeline> {
         let state = self.tracker.state();
         let seen = &state.seen[index];
-        let is_own = record == Some(state.record.as_str()) && seen.ahead.is_none();
+        let is_own = record == Some(state.record.as_str()) && seen.suspected_fork.is_none();
         if !is_own && state.current.is_some() {
             seen.pool.iter().for_each(super::Pool::report_silence);
             seen.failed_lookups.failed(OWN_ANSWER, OtherTimeline.to_string());

@@ -84,10 +84,10 @@
 use std::time::Duration;
 
 use super::check::{Check, Lineage, Progress, Role};
+use super::lag::PrimaryView;
 use super::reasons::{Exclusion, NotCandidate, PrimaryLost};
-use super::replicas::Measure;
 use super::server::Server;
-use super::state::{Seen, State};
+use super::state::{ServerState, State};
 
 /// After this many consecutive health checks have timed out, the node stops using the primary.
 const MAX_SLOW_CHECKS: u32 = 2;
@@ -112,7 +112,7 @@ pub(super) fn check_primary_in_use(state: &State) -> Result<(), PrimaryLost> {
     {
         return Err(PrimaryLost::CheckFailed(error.clone()));
     }
-    if lineage.timeline < state.highest {
+    if lineage.timeline < state.highest_pg_timeline {
         return Err(PrimaryLost::NewerPrimary);
     }
     if state.timeline < state.newest {
@@ -135,7 +135,7 @@ pub(super) fn candidates(state: &State, servers: &[Server]) -> Vec<(usize, Resul
     });
     let Some((_, Lineage { system, .. })) = state.last.or(preferred.copied()) else { return Vec::new() };
     let ours = claims.iter().filter(|(_, claim)| claim.system == system);
-    let highest = ours.map(|(_, claim)| claim.timeline).fold(state.highest, u32::max);
+    let highest = ours.map(|(_, claim)| claim.timeline).fold(state.highest_pg_timeline, u32::max);
     let judge = |index: usize, claim: Lineage| {
         if claim.system != system {
             return Err(NotCandidate::OtherCluster);
@@ -155,7 +155,7 @@ pub(super) fn candidates(state: &State, servers: &[Server]) -> Vec<(usize, Resul
 }
 
 /// A verdict on each server except the primary in use. [`State::update_replica`] must have seen their last checks.
-pub(super) fn read_verdicts(state: &State, primary: &Measure<'_>) -> Vec<ReadVerdict> {
+pub(super) fn read_verdicts(state: &State, primary: &PrimaryView<'_>) -> Vec<ReadVerdict> {
     let others = (0..state.seen.len()).filter(|index| Some(*index) != state.current);
     let mut verdicts: Vec<_> = others.map(|index| (index, check_server(state, index, primary))).collect();
     keep_best_replicas(state, &mut verdicts);
@@ -164,9 +164,9 @@ pub(super) fn read_verdicts(state: &State, primary: &Measure<'_>) -> Vec<ReadVer
 
 /// Whether this server is the pending primary, and still is what it was when it became that (rule 1).
 pub(super) fn is_read_as_pending(state: &State, index: usize) -> bool {
-    let Some((pending, lineage)) = state.held_back else { return false };
+    let Some((pending, lineage)) = state.pending_primary else { return false };
     let has_no_primary = state.current.is_none();
-    let is_newest = lineage.timeline >= state.highest;
+    let is_newest = lineage.timeline >= state.highest_pg_timeline;
     let is_unchanged = state.seen[index].lineage() == Some(lineage);
     pending == index && has_no_primary && is_newest && is_unchanged
 }
@@ -181,7 +181,7 @@ pub(super) fn is_our_cluster(state: &State, system: i64) -> bool {
 }
 
 /// Rules 1 to 6.
-fn check_server(state: &State, index: usize, primary: &Measure<'_>) -> Result<(), Exclusion> {
+fn check_server(state: &State, index: usize, primary: &PrimaryView<'_>) -> Result<(), Exclusion> {
     if is_read_as_pending(state, index) {
         return Ok(());
     }
@@ -208,8 +208,8 @@ fn check_server(state: &State, index: usize, primary: &Measure<'_>) -> Result<()
 }
 
 /// Rule 3, for a server that isn't in recovery and is on this timeline of Postgres.
-fn check_other_primary(seen: &Seen, timeline: u32, primary: &Measure<'_>) -> Result<(), Exclusion> {
-    if primary.timeline.is_some_and(|newest| timeline < newest) {
+fn check_other_primary(seen: &ServerState, timeline: u32, primary: &PrimaryView<'_>) -> Result<(), Exclusion> {
+    if primary.pg_timeline.is_some_and(|newest| timeline < newest) {
         return Err(Exclusion::OldPrimary { timeline });
     }
     if primary.has_primary {
@@ -226,8 +226,8 @@ fn check_other_primary(seen: &Seen, timeline: u32, primary: &Measure<'_>) -> Res
 }
 
 /// Rule 5. Whole records are compared, because two promoted replicas can have the same number.
-fn check_history(seen: &Seen, check: &Check, primary: &Measure<'_>) -> Result<(), Exclusion> {
-    if seen.ahead.is_some() {
+fn check_history(seen: &ServerState, check: &Check, primary: &PrimaryView<'_>) -> Result<(), Exclusion> {
+    if seen.suspected_fork.is_some() {
         return Err(Exclusion::WasAhead);
     }
     if check.record.is_none() {
@@ -244,8 +244,8 @@ fn check_history(seen: &Seen, check: &Check, primary: &Measure<'_>) -> Result<()
 }
 
 /// Rule 6.
-pub(super) fn check_progress(progress: &Progress, lag: Duration, primary: &Measure<'_>) -> Result<(), Exclusion> {
-    if let (Some(followed), Some(timeline)) = (progress.following, primary.timeline)
+pub(super) fn check_progress(progress: &Progress, lag: Duration, primary: &PrimaryView<'_>) -> Result<(), Exclusion> {
+    if let (Some(followed), Some(timeline)) = (progress.following, primary.pg_timeline)
         && followed < timeline
     {
         return Err(Exclusion::FollowsOlder { followed, timeline });
@@ -258,7 +258,7 @@ pub(super) fn check_progress(progress: &Progress, lag: Duration, primary: &Measu
 
 /// Rule 7. A server that isn't in recovery can outrank replicas, but is never excluded here.
 fn keep_best_replicas(state: &State, verdicts: &mut [ReadVerdict]) {
-    let rank = |seen: &Seen| (seen.record.number(), seen.record == state.record, seen.ahead.is_none());
+    let rank = |seen: &ServerState| (seen.record.number(), seen.record == state.record, seen.suspected_fork.is_none());
     let readable = verdicts.iter().filter(|(_, verdict)| verdict.is_ok());
     let Some(best) = readable.map(|(index, _)| rank(&state.seen[*index])).max() else { return };
     for (index, verdict) in verdicts {

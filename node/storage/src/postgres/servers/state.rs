@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Lineage, Progress, Role};
 use super::distance::RoundTrips;
+use super::lag::{Behind, History, PrimaryView};
 use super::pool::Pool;
 use super::probe_error::ProbeError;
 use super::reasons::Exclusion;
 use super::record::TimelineRecord;
-use super::replicas::{Behind, History, Measure};
 
 /// How long after a new timeline older servers still confirm keys and sessions. Distant nodes need this time to move.
 const SUPERSEDED_AFTER: Duration = Duration::from_secs(30);
@@ -28,7 +28,7 @@ pub(super) type Candidate = (usize, Lineage);
 /// The tracker's mutable state, behind its mutex.
 #[derive(Debug, Default)]
 pub(super) struct State {
-    pub(super) seen: Vec<Seen>,
+    pub(super) seen: Vec<ServerState>,
     /// The index of the server that is used as the primary.
     pub(super) current: Option<usize>,
     /// The last server that was the primary, with its cluster and timeline.
@@ -41,15 +41,14 @@ pub(super) struct State {
     /// The highest Postgres timeline that any node is known to have used, including the offset for restores and
     /// upgrades.
     pub(super) newest: u32,
-    pub(super) rises: Rises,
+    pub(super) timeline_history: TimelineHistory,
     /// The highest timeline, as Postgres reports it, on which this node has seen a primary of the cluster in use.
-    pub(super) highest: u32,
+    pub(super) highest_pg_timeline: u32,
     /// The system identifiers of clusters that were replaced, or are only copies.
     pub(super) foreign: Vec<i64>,
     /// The server that should be the primary, but can't be written to yet. Until then it is used for reads.
-    pub(super) held_back: Option<Candidate>,
-    /// Whether the `held_back` server will always refuse to record its timeline, for example because a privilege is
-    /// missing.
+    pub(super) pending_primary: Option<Candidate>,
+    /// Whether the pending primary will always refuse to record its timeline, for example for lack of a privilege.
     pub(super) is_denied: bool,
     /// The role's limits at the primary's last successful check. The connection limit may explain why there is no
     /// primary now.
@@ -61,7 +60,7 @@ pub(super) struct State {
 
 /// What is known of one server.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct ServerState {
     pub(super) check: Option<Result<Check, ProbeError>>,
     /// Why the server isn't used as the primary, although it says that it is one.
     pub(super) refused: Option<WriteBlocker>,
@@ -70,7 +69,7 @@ pub(super) struct Seen {
     pub(super) was_primary: bool,
     /// The timeline record that a check has last read there.
     pub(super) record: TimelineRecord,
-    pub(super) ahead: Option<Ahead>,
+    pub(super) suspected_fork: Option<SuspectedFork>,
     pub(super) behind: Option<Behind>,
     /// The server's lag, if it is a replica and the lag is known.
     pub(super) lag: Option<Duration>,
@@ -84,7 +83,7 @@ pub(super) struct Seen {
 
 /// A replica that was seen ahead of the primary. If the primary's files were rolled back, both have the same record.
 #[derive(Clone, Debug)]
-pub(super) struct Ahead {
+pub(super) struct SuspectedFork {
     replayed: u64,
     /// The replica's record and the primary's at that time.
     records: [TimelineRecord; 2],
@@ -92,12 +91,12 @@ pub(super) struct Ahead {
 
 /// When this node has learned of each higher timeline.
 #[derive(Debug, Default)]
-pub(super) struct Rises(Vec<(Instant, u32)>);
+pub(super) struct TimelineHistory(Vec<(Instant, u32)>);
 
 impl State {
     /// The state before any of this many servers was checked.
     pub(super) fn new(servers: usize) -> Self {
-        let unchecked = |_| Seen { exclusion: Some(Exclusion::NotChecked), ..Seen::default() };
+        let unchecked = |_| ServerState { exclusion: Some(Exclusion::NotChecked), ..ServerState::default() };
         Self { seen: (0..servers).map(unchecked).collect(), ..Self::default() }
     }
 
@@ -114,13 +113,14 @@ impl State {
     }
 
     /// Uses a server for reads until it can be written to.
-    pub(super) fn hold_back(&mut self, candidate: Candidate) {
-        self.held_back = Some(candidate).filter(|(_, lineage)| !self.foreign.contains(&lineage.system));
+    pub(super) fn set_pending(&mut self, candidate: Candidate) {
+        self.pending_primary = Some(candidate).filter(|(_, lineage)| !self.foreign.contains(&lineage.system));
     }
 
     /// Whether there is no primary only because the server permanently refuses this node's statements.
     pub(super) fn denies_writes(&self) -> bool {
-        self.is_denied && self.held_back.is_some_and(|(index, lineage)| self.seen[index].lineage() == Some(lineage))
+        self.is_denied
+            && self.pending_primary.is_some_and(|(index, lineage)| self.seen[index].lineage() == Some(lineage))
     }
 
     /// Marks a database cluster as replaced or a copy, so that its servers aren't read while the node has no cluster in
@@ -143,12 +143,12 @@ impl State {
 
     /// What replicas are compared with. Without a primary, time stops at its last check, because a replica misses
     /// nothing while nobody writes. Otherwise, an outage would soon exclude every replica that was slightly behind.
-    pub(super) fn primary_view(&self, now: Instant, max_lag: Duration) -> Measure<'_> {
+    pub(super) fn primary_view(&self, now: Instant, max_lag: Duration) -> PrimaryView<'_> {
         let has_primary = self.current.is_some();
-        Measure {
+        PrimaryView {
             history: &self.history,
             until: if has_primary { now } else { self.history.seen().unwrap_or(now) },
-            timeline: self.last.map(|(_, lineage)| lineage.timeline),
+            pg_timeline: self.last.map(|(_, lineage)| lineage.timeline),
             record: self.record.clone(),
             has_primary,
             limit: max_lag,
@@ -161,7 +161,7 @@ impl State {
             && let Some(lineage) = self.seen[index].lineage()
             && lineage.system == last.system
         {
-            self.highest = self.highest.max(lineage.timeline);
+            self.highest_pg_timeline = self.highest_pg_timeline.max(lineage.timeline);
         }
     }
 
@@ -195,11 +195,11 @@ impl State {
         if check.shows_log {
             let primary = self.primary_view(now, max_lag);
             let measured = primary.lag(progress, seen.behind);
-            let ahead = seen.suspect_fork(check.answered_at, progress, &primary);
+            let suspected_fork = seen.suspect_fork(check.answered_at, progress, &primary);
             let seen = &mut self.seen[index];
             seen.behind = measured.behind;
             seen.lag = Some(measured.lag);
-            seen.ahead = ahead;
+            seen.suspected_fork = suspected_fork;
         }
         self.seen[index].was_primary = false;
         self.seen[index].refused = None;
@@ -209,18 +209,18 @@ impl State {
     pub(super) fn reset_primary(&mut self) {
         let Some(index) = self.current else { return };
         let old = std::mem::take(&mut self.seen[index]);
-        self.seen[index] = Seen {
+        self.seen[index] = ServerState {
             check: old.check,
             slow_checks: old.slow_checks,
             round_trips: old.round_trips,
             was_primary: true,
             record: self.record.clone(),
-            ..Seen::default()
+            ..ServerState::default()
         };
     }
 }
 
-impl Seen {
+impl ServerState {
     /// The server's cluster and timeline, if it was a primary at the last check.
     pub(super) fn lineage(&self) -> Option<Lineage> {
         self.check.as_ref()?.as_ref().ok()?.lineage()
@@ -263,12 +263,17 @@ impl Seen {
     /// A replica that was ahead of the primary has commits that the primary lacks. The primary soon writes past that
     /// position, but with different data, so this proves nothing. We stop suspecting a fork when either server's
     /// timeline record changes, or when the replica has moved to another position and the primary has reached it.
-    fn suspect_fork(&self, answered_at: Instant, progress: &Progress, primary: &Measure<'_>) -> Option<Ahead> {
+    fn suspect_fork(
+        &self,
+        answered_at: Instant,
+        progress: &Progress,
+        primary: &PrimaryView<'_>,
+    ) -> Option<SuspectedFork> {
         let records = [self.record.clone(), primary.record.clone()];
         if primary.is_ahead(answered_at, progress) {
-            return Some(Ahead { replayed: progress.replayed, records });
+            return Some(SuspectedFork { replayed: progress.replayed, records });
         }
-        let earlier = self.ahead.as_ref()?;
+        let earlier = self.suspected_fork.as_ref()?;
         let has_moved = progress.replayed != earlier.replayed;
         let is_reached = primary.history.position().is_some_and(|position| position >= progress.replayed);
         if earlier.records != records || (has_moved && is_reached) {
@@ -278,7 +283,7 @@ impl Seen {
     }
 }
 
-impl Rises {
+impl TimelineHistory {
     pub(super) fn note(&mut self, timeline: u32, now: Instant) {
         if self.0.last().is_none_or(|(_, last)| *last < timeline) {
             self.0.push((now, timeline));

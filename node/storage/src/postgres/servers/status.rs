@@ -6,7 +6,7 @@ use stint_model::domain::database::{Cause, Database, Replica, Standbys, WriteBlo
 use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};
-use super::state::{Seen, State};
+use super::state::{ServerState, State};
 use super::{ProbeError, Servers};
 
 /// The servers, as this node sees them.
@@ -38,7 +38,7 @@ impl Servers {
     fn status_in(&self, state: &State) -> ServersStatus {
         let in_use = state.in_use();
         let others = self.tracker.servers.iter().zip(&state.seen).enumerate();
-        let replica = |(_, (server, seen)): (usize, (&super::Server, &Seen))| Replica {
+        let replica = |(_, (server, seen)): (usize, (&super::Server, &ServerState))| Replica {
             server: server.name.clone(),
             is_reachable: matches!(seen.check, Some(Ok(_))),
             takes_writes: seen.is_writable(),
@@ -62,14 +62,14 @@ impl Servers {
         let check_of = |index: usize| state.seen[index].check.as_ref()?.as_ref().ok();
         let check = state.current.and_then(check_of);
         // A warning may explain why the server refuses this node's writes.
-        let held_back = state.held_back.and_then(|(index, _)| check_of(index));
+        let pending_primary = state.pending_primary.and_then(|(index, _)| check_of(index));
         let candidates = self.tracker.servers.iter().zip(&state.seen).filter(|(server, _)| server.may_be_primary);
         let last = state.last.and_then(|(index, _)| state.seen[index].check.as_ref());
         let slow = last.filter(|check| check.as_ref().is_err_and(ProbeError::is_slow)).map(|_| Cause::TooSlow);
         let cause = candidates.map(|(_, seen)| why_not_primary(seen)).chain(slow).min().unwrap_or(Cause::NoPrimary);
         let is_pooled =
             state.last.is_some_and(|(index, _)| self.tracker.servers[index].is_pooled.load(Ordering::Relaxed));
-        let mut warnings = check.or(held_back).map(|check| check.warnings.clone()).unwrap_or_default();
+        let mut warnings = check.or(pending_primary).map(|check| check.warnings.clone()).unwrap_or_default();
         warnings.extend(self.failing_replicas());
         Database {
             can_read: self.is_admitted() && (primary.is_some() || !self.tracker.rotation().is_empty()),
@@ -125,7 +125,7 @@ impl Servers {
     }
 }
 
-fn why_not_primary(seen: &Seen) -> Cause {
+fn why_not_primary(seen: &ServerState) -> Cause {
     match &seen.check {
         Some(Err(ProbeError::Refused { .. })) => Cause::Rejected,
         Some(Err(ProbeError::Full { .. })) => Cause::NoConnection,

@@ -139,13 +139,13 @@ impl Tracker {
             return;
         }
         state.newest = newest;
-        state.rises.note(newest, Instant::now());
+        state.timeline_history.note(newest, Instant::now());
         let Some((index, lineage)) = state.last else { return };
         self.drop_primary_if_lost(&mut state);
         if era(newest) > era(state.timeline) {
             // An operator has replaced the database. The new server may have any system identifier and any timeline.
             state.note_foreign(lineage.system);
-            (state.last, state.highest) = (None, 0);
+            (state.last, state.highest_pg_timeline) = (None, 0);
             self.update_rotation(&mut state);
         }
         // Checks the server again at once, because its host name may resolve to the new primary by now.
@@ -211,13 +211,13 @@ impl Tracker {
         if is_new {
             state.history.restart();
         }
-        state.highest = state.highest.max(lineage.timeline);
+        state.highest_pg_timeline = state.highest_pg_timeline.max(lineage.timeline);
         (state.timeline, state.newest) = (timeline, state.newest.max(timeline));
         let now = Instant::now();
-        state.rises.note(timeline, now);
+        state.timeline_history.note(timeline, now);
         state.record = record;
         state.record_since = Some(now);
-        (state.current, state.last, state.held_back) = (Some(index), Some((index, lineage)), None);
+        (state.current, state.last, state.pending_primary) = (Some(index), Some((index, lineage)), None);
         state.foreign.retain(|system| *system != lineage.system);
         (state.seen[index].refused, state.is_denied) = (None, false);
         *self.commits.write() = state.seen[index].commits();
@@ -289,7 +289,7 @@ impl Tracker {
         }
         let pool = seen.pool.get_or_insert_with(|| server.pool(self.pool_size, None)).connections.clone();
         pool.set_connect_options(server.options());
-        let is_superseded = state.rises.supersede(&seen.record, now);
+        let is_superseded = state.timeline_history.supersede(&seen.record, now);
         ReadReplica {
             index,
             pool,

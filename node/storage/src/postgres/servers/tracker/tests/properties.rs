@@ -210,9 +210,9 @@ impl World {
         for candidate in candidates {
             let Err(cause) = self.take(&tracker, candidate, Some(candidate) == diverged) else { return };
             let mut state = tracker.state();
-            state.held_back = None;
+            state.pending_primary = None;
             match cause {
-                Cause::Unconfirmed => state.hold_back(candidate),
+                Cause::Unconfirmed => state.set_pending(candidate),
                 Cause::Rejected => self.diverged = Some(candidate),
                 _ => {}
             }
@@ -227,7 +227,7 @@ impl World {
             return Err(Cause::Starting);
         }
         if self.used.is_none_or(|used| used.timeline != self.cluster.machines[at].timeline()) {
-            tracker.state().hold_back(candidate);
+            tracker.state().set_pending(candidate);
             if self.is_register_down {
                 return Err(Cause::Unconfirmed);
             }

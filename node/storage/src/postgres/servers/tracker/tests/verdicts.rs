@@ -85,7 +85,7 @@ async fn a_candidate_is_newer_than_the_primary_in_use_and_no_older_than_any_that
 #[tokio::test(start_paused = true)]
 async fn a_pending_primary_is_read_while_it_is_unchanged_and_the_newest_and_no_other_is_in_use() {
     let tracker = with_primary();
-    tracker.state().hold_back((1, lineage(1)));
+    tracker.state().set_pending((1, lineage(1)));
     assert_eq!(excluded(&tracker, 1, primary(1, 100)), Some(Exclusion::SecondPrimary));
     tracker.record(0, unreachable(false));
     assert_eq!(excluded(&tracker, 1, primary(1, 100)), None);

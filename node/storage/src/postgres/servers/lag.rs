@@ -44,13 +44,13 @@ pub(super) struct MeasuredLag {
 
 /// The current or last primary, as replicas are compared with it.
 #[derive(Debug)]
-pub(super) struct Measure<'a> {
+pub(super) struct PrimaryView<'a> {
     /// The primary's recent WAL positions.
     pub(super) history: &'a History,
     /// The end of the measured time: now, or when the primary was last seen if it is down.
     pub(super) until: Instant,
-    /// The timeline of the primary, or of the last one.
-    pub(super) timeline: Option<u32>,
+    /// The timeline that Postgres reports for the primary, or for the last one.
+    pub(super) pg_timeline: Option<u32>,
     /// The timeline record of that primary.
     pub(super) record: TimelineRecord,
     pub(super) has_primary: bool,
@@ -112,7 +112,7 @@ impl Behind {
     }
 }
 
-impl Measure<'_> {
+impl PrimaryView<'_> {
     /// The lag of a replica, from the result of a check.
     pub(super) fn lag(&self, progress: &Progress, was: Option<Behind>) -> MeasuredLag {
         if self.history.seen.is_none() {

@@ -23,8 +23,15 @@ fn history(start: Instant, positions: &[(u64, u64)]) -> History {
     history
 }
 
-fn measure(history: &History, until: Instant) -> Measure<'_> {
-    Measure { history, until, timeline: Some(2), record: TimelineRecord::default(), has_primary: true, limit: LIMIT }
+fn measure(history: &History, until: Instant) -> PrimaryView<'_> {
+    PrimaryView {
+        history,
+        until,
+        pg_timeline: Some(2),
+        record: TimelineRecord::default(),
+        has_primary: true,
+        limit: LIMIT,
+    }
 }
 
 #[test]
