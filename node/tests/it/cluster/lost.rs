@@ -48,6 +48,11 @@ async fn after_a_majority_was_lost_a_new_group_repeats_no_code_and_no_id() {
         fleet.allocators.take(node_id).kill().await;
     }
     assert_eq!(fleet.nodes.remove(0).terminate().await, Some(0));
+    eventually("the export warns that it can lack the last changes", || async {
+        let output = fleet.allocators.command(&["export", "-"]).await;
+        String::from_utf8_lossy(&output.stderr).contains("the group has no leader, so the export can lack")
+    })
+    .await;
     fleet.allocators.shell(&documented("export from the remaining member")).await;
     fleet.allocators.take(1).kill().await;
     for node_id in 1..=3 {

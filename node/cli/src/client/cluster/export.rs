@@ -38,7 +38,8 @@ struct ExportFile<G> {
 }
 
 pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let export = allocators(access)?.export().await?;
+    let allocators = allocators(access)?;
+    let export = allocators.export().await?;
     let format = if export.state.has_compact() {
         FORMAT
     } else if serde_json::to_value(&export.state)?.get("more").is_some() {
@@ -56,6 +57,13 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
         written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
     }
     console.note(format_args!("exported {}", describe(&export)?));
+    // A member that is left alone can lack entries that the others have committed, or not know of their commit.
+    if allocators.status().await.is_ok_and(|status| status.leader.is_none()) {
+        console.note(
+            "the group has no leader, so the export can lack the last changes before the loss. An import skips the IDs \
+             of that time, but repeat your last change of a namespace, pattern or pool if it is missing afterwards",
+        );
+    }
     Ok(())
 }
 
