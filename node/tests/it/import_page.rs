@@ -254,5 +254,5 @@ async fn a_heading_above_the_header_row_is_suggested_for_its_column() {
     let choices = [("column", "Staff"), ("becomes", "password")];
     let preview = person.submit(&[&[("file", file)], &choices[..]].concat()).await;
     says(&preview, 200, "needs a password");
-    says(&person.confirm(&preview, &choices).await, 200, "A comment is skipped: line 3");
+    says(&person.confirm(&preview, &choices).await, 200, "Skipped as a comment: line 3");
 }

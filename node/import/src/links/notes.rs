@@ -159,7 +159,7 @@ impl fmt::Display for Note {
             Self::OutsideBase => "the short URL lacks the path of Stint's public URL, so that path is added",
             Self::DomainIgnored => "the cell `domain` is ignored, because the short URL has another domain",
             Self::FormulaError => "a cell with a formula's error, such as #N/A, is ignored",
-            Self::Comment => "a comment is skipped",
+            Self::Comment => "skipped as a comment",
             Self::BothFolders => "all short URLs have the same folder, so each name works with and without it",
         })
     }

@@ -18,6 +18,8 @@ use crate::refusal::{Refusal, Remedy, quote};
 const MAX_LONE_WORDS: usize = 2;
 /// How many columns are asked about at once.
 const MAX_QUESTIONS: usize = 50;
+/// What may separate the headings in a comment, apart from spaces.
+const SEPARATORS: [char; 4] = ['\t', ',', ';', '|'];
 
 /// The headings so far, by the index of their column. A column has at most one for each [`Sign`].
 #[derive(Debug, Default)]
@@ -38,14 +40,20 @@ impl StrayHeadings {
     pub(super) fn collect(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>]) {
         let Some((first, others)) = cells.split_first() else { return };
         let is_lone = others.iter().all(|cell| cell.trim().is_empty());
-        if is_lone && words(first).len() > MAX_LONE_WORDS {
-            return;
+        if is_lone && let Some(headings) = headings_in_comment(first, mapping.columns.len()) {
+            self.add(line, mapping, &headings, false);
         }
+        if !is_lone || words(first).len() <= MAX_LONE_WORDS {
+            self.add(line, mapping, cells, is_lone);
+        }
+    }
+
+    fn add(&mut self, line: u64, mapping: &Mapping, cells: &[impl AsRef<str>], is_lone: bool) {
         // If the user has chosen the targets, a note such as `Link,Notes,Remarks` can pass for the header, and make
         // passwords into notes.
         let may_be_misread = mapping.has_chosen_target() && !is_lone;
         for (at, (column, cell)) in mapping.columns.iter().zip(cells).enumerate() {
-            let text = cell.trim();
+            let text = cell.as_ref().trim();
             let is_lost = column.field == Field::Ignore || may_be_misread && column.field.is_text();
             if is_lost
                 && !text.is_empty()
@@ -83,10 +91,21 @@ impl StrayHeadings {
         let ask = |(at, headings): (&usize, &Vec<Heading>)| {
             let Heading { line, quoted, fields, .. } = headings.iter().find(|heading| heading.is_used)?;
             let number = (at + 1).to_string();
-            let cause = format!("{quoted} seems to be its heading, and to protect links that would be open to all");
+            let cause =
+                format!("{quoted} seems to be its heading, and without this column the links would be open to all");
             Some((*at, *line, Refusal::invalid(cause).in_column(&number).with(Remedy::Column(number, fields))))
         };
         let open = self.0.iter().filter(|(at, _)| mapping.columns.get(**at).is_some_and(|column| !column.is_chosen));
         open.filter_map(ask).take(MAX_QUESTIONS).collect()
     }
+}
+
+/// The parts of a comment, if it has one for each column. A comment such as `# name page password` often has another
+/// separator than the rows below it, and so is read as a single cell.
+fn headings_in_comment(cell: &str, columns: usize) -> Option<Vec<&str>> {
+    let text = cell.trim_start().strip_prefix('#')?.trim_start();
+    // One separator at a time comes first, so that a heading such as `Valid until` stays whole.
+    let by_one = SEPARATORS.map(|separator| text.split(separator).collect::<Vec<_>>());
+    let by_all = text.split(SEPARATORS).flat_map(str::split_whitespace).collect();
+    by_one.into_iter().chain([by_all]).find(|parts| parts.len() > 1 && parts.len() == columns)
 }

@@ -73,11 +73,24 @@ fn stray_headings_count_in_each_kind_of_table() {
 }
 
 #[test]
+fn a_commented_header_counts_although_the_rows_have_another_separator() {
+    for header in ["handle page password", "handle\tweb page\tpassword", "handle, page, password", "a;b;Team password"]
+    {
+        for separator in ["\t", ",", ";"] {
+            let file = format!("# {header}\n{}\n", ["a", URL, "opensesame"].join(separator));
+            assert_has(read_with(&file, &numbered(&[])).unwrap_err(), &["line 1", "'3=FIELD' (such as password)"]);
+        }
+    }
+}
+
+#[test]
 fn other_rows_above_the_first_link_raise_no_question() {
     for file in [
         format!("Name,Page/File,Password\ndesk,{URL},\nrota,{URL},N/A\n"),
         format!("Name,Page/File,Status,Active\ndesk,{URL},active,yes\n"),
         format!("Name,Page/File,Front end\ndesk,{URL},web\n"),
+        format!("# Ask Ida for the password\ndesk\t{URL}\tweb\n"),
+        format!("# Our spring links\ndesk\t{URL}\tweb\n"),
         format!("desk,{URL},new\nrota,tbd,secret\nhelp,{URL},old\n"),
     ] {
         assert_eq!(read_with(&file, &numbered(&[])).err(), None, "{file}");
@@ -99,7 +112,7 @@ fn comments_are_counted_and_not_refused() {
     }
     let lines = format!("# Ours\n{}\n", json!({ "url": URL }));
     assert_eq!(read(&lines), [json!({ "url": URL })]);
-    assert_has(report(&lines), &["a comment is skipped: line 1"]);
+    assert_has(report(&lines), &["skipped as a comment: line 1"]);
 }
 
 #[test]
