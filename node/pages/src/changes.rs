@@ -2,9 +2,12 @@
 
 use serde_json::Value;
 use stint_api::http::html::format::time;
+use stint_api::http::html::zone::Zone;
 use stint_model::domain::history::{Action, Entry, FieldChange};
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::links::LinkHistory;
+
+use crate::link_form::end_in_words;
 
 /// An entry of a link's history, or a note that older entries were dropped.
 pub(super) struct Event {
@@ -24,13 +27,22 @@ pub(super) struct Change {
 
 /// What happened after this version, newest first. Version 0 includes the creation.
 pub(super) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
+    events(version, history, &Change::new)
+}
+
+/// The same for a link with an address for afterwards. If only its end has moved, that is shown as in the form.
+pub(super) fn events_of_offer(version: i64, history: &LinkHistory, zone: &Zone) -> Vec<Event> {
+    events(version, history, &|change| Change::of_end(change, zone).unwrap_or_else(|| Change::new(change)))
+}
+
+fn events(version: i64, history: &LinkHistory, describe: &dyn Fn(&FieldChange) -> Change) -> Vec<Event> {
     let mut events = Vec::new();
     let mut oldest = i64::MAX;
     for entry in &history.entries {
         if entry.action == Action::Created && history.is_cut && oldest - 1 > version {
             events.push(Event { what: "Older changes are no longer kept", who: None, when: None, changes: Vec::new() });
         }
-        events.extend((entry.version > version).then(|| Event::new(entry)));
+        events.extend((entry.version > version).then(|| Event::new(entry, describe)));
         oldest = entry.version;
     }
     events
@@ -64,7 +76,7 @@ pub(super) fn label(field: &str) -> &str {
 }
 
 impl Event {
-    fn new(Entry { version: _, at, by, action, changes }: &Entry) -> Self {
+    fn new(Entry { version: _, at, by, action, changes }: &Entry, describe: &dyn Fn(&FieldChange) -> Change) -> Self {
         let what = match action {
             Action::Created => "Created",
             Action::Changed => "Changed",
@@ -74,13 +86,34 @@ impl Event {
             Action::HandedOver => "Handed over",
             Action::Unrecorded => "Changes that weren’t recorded, because an earlier release made them",
         };
-        let change = |FieldChange { field, old, new }: &FieldChange| Change {
+        let who = by.as_ref().map(|by| by.name.clone());
+        Self { what, who, when: at.map(time), changes: changes.iter().map(describe).collect() }
+    }
+}
+
+impl Change {
+    fn new(FieldChange { field, old, new }: &FieldChange) -> Self {
+        Self {
             label: label(field).to_owned(),
             old: (field != "password").then(|| words(field, old)),
             new: words(field, new),
+        }
+    }
+
+    /// A change of "Works until", if the rules differ only in the start of a first rule for everybody.
+    fn of_end(FieldChange { field, old, new }: &FieldChange, zone: &Zone) -> Option<Self> {
+        let (old, old_rows) = old.as_array()?.split_first()?;
+        let (new, new_rows) = new.as_array()?.split_first()?;
+        if field != "rules" || old["url"] != new["url"] || old_rows != new_rows {
+            return None;
+        }
+        let end = |rule: &Value| {
+            if ["devices", "languages", "countries", "until"].iter().any(|name| words(name, &rule[name]) != "none") {
+                return None;
+            }
+            Some(end_in_words(rule["from"].as_str()?.parse().ok()?, zone))
         };
-        let who = by.as_ref().map(|by| by.name.clone());
-        Self { what, who, when: at.map(time), changes: changes.iter().map(change).collect() }
+        Some(Self { label: label("expires_at").to_owned(), old: Some(end(old)?), new: end(new)? })
     }
 }
 

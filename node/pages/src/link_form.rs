@@ -21,6 +21,7 @@ use stint_api::http::wire::links::{CreateLinkRequest, SocialBody, UpdateLinkRequ
 use stint_model::domain::label::Notes;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::timestamp::UnixMs;
 
 pub(super) use self::editor::Editor;
 use self::ending::{Ending, Stored};
@@ -203,6 +204,11 @@ impl LinkForm {
         self.afterwards.first().map_or("", |address| unwrapped(address))
     }
 
+    /// Whether saving this form has made its first row the end of the `saved` link, which the form shows in other fields.
+    pub(super) fn has_made_row_the_end(&self, saved: &Link) -> bool {
+        !self.afterwards.is_empty() && self.address().is_empty() && has_address(saved)
+    }
+
     /// Updates the rules' targets when the link's target changes from `old` to `new`. They get the UTM parameters of
     /// `new`, unless `rules_as_typed` is set.
     fn with_campaign(&self, mut stored: Stored, old: &str, new: &str) -> Stored {
@@ -346,9 +352,20 @@ impl LinkForm {
     }
 }
 
+/// Whether the form shows the link's first rule as "Works until" and the address for afterwards.
+pub(super) fn has_address(link: &Link) -> bool {
+    Stored::of(link.content_or_blank()).has_address()
+}
+
+/// "Works until" in words, for an address for afterwards that applies from `start` on.
+pub(super) fn end_in_words(start: UnixMs, zone: &Zone) -> String {
+    let (day, time) = Moment::Afterwards.fields(Some(start), zone);
+    times::in_words(&day, &time)
+}
+
 /// The number of the row that shows the link's rule at `index`. `None` if that rule is the address for afterwards.
 pub(super) fn row_of_rule(link: &Link, index: usize) -> Option<usize> {
-    match (Stored::of(link.content_or_blank()).has_address(), index) {
+    match (has_address(link), index) {
         (true, 0) => None,
         (true, _) => Some(index),
         (false, _) => Some(index + 1),

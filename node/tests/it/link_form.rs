@@ -275,13 +275,14 @@ async fn a_group_is_folded_until_it_has_a_value_or_an_error() {
         ("other_names", "api", "more-names", "api"),
         ("utm_source", "mail", "campaign", "mail"),
         ("expires_at", "2020-01-31", "schedule", "Until 31 Jan 2020"),
+        ("afterwards", "https://example.com/e", "schedule", "Afterwards: example.com/e"),
         ("max_visits", "5000", "access", "Up to 5,000 visits"),
         ("social_title", "Sale", "preview", "Sale"),
         ("rule_devices", "android", "rules", "Android"),
         ("forward_path", "on", "redirect", "Passes on a longer path"),
     ] {
         let page = browser
-            .submit("/ui/create", &[("more", "options"), ("afterwards", ""), ("rule_url", ""), (field, value)])
+            .submit("/ui/create", &[("more", "options"), (field, value), ("afterwards", ""), ("rule_url", "")])
             .await;
         assert_eq!(open(page.text()), [group]);
         assert!(page.text().contains(&format!(">{heading}</span></summary>")), "{heading} in {page:?}");

@@ -27,11 +27,12 @@ use url::form_urlencoded::Serializer;
 
 use super::{Head, find_live, go};
 use crate::bin;
-use crate::changes::{Event, events_after, label};
-use crate::link_form::{Editor, LinkForm};
+use crate::changes::{Event, events_after, events_of_offer, label};
+use crate::link_form::{Editor, LinkForm, has_address};
 use crate::qr::Look;
 
 const SAVED: &str = "/settings#done";
+const SAVED_WITH_ROW_AS_END: &str = "/settings?row_is_end=true#done";
 
 #[derive(Template)]
 #[template(path = "link_settings.html")]
@@ -40,6 +41,8 @@ struct SettingsPage {
     head: Head,
     editor: Editor,
     conflict: Option<Conflict>,
+    /// "Works until" in words, if the last save has moved the first row there.
+    end_from_row: Option<String>,
     version: i64,
     history: LinkHistory,
     /// Whether the user may set the default colour of the team's QR codes.
@@ -58,12 +61,18 @@ struct Conflict {
     has_edits: bool,
     /// The labels of the fields that both the user and somebody else have changed.
     contested: String,
+    /// Whether the user's "Works until" and address for afterwards both replace the new ones.
+    replaces_ending: bool,
 }
 
-/// The query `?seen=3`. It means that an action was refused because the link has changed since the user saw version 3.
+/// The query, which tells what has happened just before.
 #[derive(Deserialize)]
-pub(super) struct Seen {
+pub(super) struct Outcome {
+    /// An action was refused, because the link has changed since the user saw this version.
     seen: Option<i64>,
+    /// A save has made the first row the link's end.
+    #[serde(default)]
+    row_is_end: bool,
 }
 
 #[derive(Deserialize)]
@@ -85,13 +94,16 @@ pub(super) async fn show(
     zone: Zone,
     Name(code): Name,
     Query(look): Query<Look>,
-    Query(Seen { seen }): Query<Seen>,
+    Query(Outcome { seen, row_is_end }): Query<Outcome>,
 ) -> Result<Response, Problem> {
     let Some(link) = find_live(&api, &session, &code).await? else {
         return bin::deleted(&api, &session, &code, false).await;
     };
     let mut shown = Visit { api: &api, session: &session, zone }.page(&link, None, &look).await?;
-    shown.conflict = seen.filter(|seen| *seen < link.version).map(|seen| shown.conflict_since(seen));
+    shown.conflict = seen.filter(|seen| *seen < link.version).map(|seen| shown.conflict_since(seen, &link));
+    if row_is_end {
+        shown.end_from_row = shown.editor.end_of_offer();
+    }
     Ok(page(StatusCode::OK, &shown))
 }
 
@@ -121,10 +133,11 @@ pub(super) async fn save(
         Ok(Some(change)) => {
             api.links.update(&code, change, &writer).await.map_err(|error| refused(error, writer.caller))
         }
-        Ok(None) => return Ok(go(&api, &link, SAVED)),
+        Ok(None) => Ok(link.clone()),
         Err(problem) => Err(problem),
     };
     match changed {
+        Ok(link) if form.has_made_row_the_end(&link) => Ok(go(&api, &link, SAVED_WITH_ROW_AS_END)),
         Ok(link) => Ok(go(&api, &link, SAVED)),
         Err(problem) if problem.kind() == ProblemKind::LinkChanged => {
             visit.refuse_stale(&find(&api, &code, &session.permit()?).await?, form).await
@@ -217,6 +230,7 @@ impl Visit<'_> {
             editor: Editor { is_new: false, is_unsaved, has_password: head.has_password, ..editor },
             head,
             conflict: None,
+            end_from_row: None,
             version: link.version,
             history: api.links.history(&api.path_name(link), &session.permit()?).await?,
             team,
@@ -238,16 +252,24 @@ impl Visit<'_> {
         if matches!(self.change(link, &form, &current), Ok(None)) {
             return Ok(go(self.api, link, SAVED));
         }
+        let replaces_ending = (!form.address().is_empty() || !current.address().is_empty())
+            && contested.iter().any(|field| ["expires_at", "afterwards"].contains(field));
         let shown = self.page(link, Some(form), &Look::default()).await?;
         let contested = contested.into_iter().map(|field| format!("“{}”", label(field))).collect::<Vec<_>>().join(", ");
-        let conflict = Some(Conflict { has_edits: true, contested, ..shown.conflict_since(seen) });
+        let conflict =
+            Some(Conflict { has_edits: true, contested, replaces_ending, ..shown.conflict_since(seen, link) });
         Ok(page(StatusCode::CONFLICT, &SettingsPage { conflict, ..shown }))
     }
 }
 
 impl SettingsPage {
-    fn conflict_since(&self, version: i64) -> Conflict {
-        Conflict { events: events_after(version, &self.history), has_edits: false, contested: String::new() }
+    fn conflict_since(&self, version: i64, link: &Link) -> Conflict {
+        let events = if has_address(link) {
+            events_of_offer(version, &self.history, &self.editor.zone)
+        } else {
+            events_after(version, &self.history)
+        };
+        Conflict { events, has_edits: false, contested: String::new(), replaces_ending: false }
     }
 
     /// The history, unless it says only when the link was created, which the page shows anyway.

@@ -8,8 +8,10 @@ use stint_api::http::state::Api;
 use stint_api::http::wire::links::CreateLinkRequest;
 use stint_api::http::wire::rules::MAX_RULES;
 use stint_model::domain::permit::Whose;
+use stint_model::domain::timestamp::UnixMs;
 
 use super::rules::{Row, input_of_row};
+use super::times::in_words;
 use super::{LinkForm, given, wrong};
 use crate::domain_choice::Choice;
 
@@ -147,11 +149,25 @@ impl Editor {
     }
 
     /// The request for a new link.
-    pub(crate) fn creation(&self) -> Result<CreateLinkRequest, Problem> {
+    pub(crate) fn creation(&self, now: UnixMs) -> Result<CreateLinkRequest, Problem> {
         if self.needs_password() && given(&self.form.password).is_none() {
             return Err(wrong("password", "the original has a password, so enter one for its duplicate"));
         }
+        // A copied expiry that has passed is refused like any other. With an address, the date is the start of a rule,
+        // which may be in the past, so nobody would ever reach the duplicate's target.
+        let ending = self.form.ending();
+        let has_copied_end = !self.form.original_url.is_empty() && ending.moment(&self.zone)? == ending.exact;
+        if has_copied_end && !ending.address.is_empty() && ending.exact.is_some_and(|end| end <= now) {
+            let advice = "this time has passed; choose a later one, or empty it and “Afterwards, send visitors to”";
+            return Err(wrong("expires_at", advice));
+        }
         self.form.creation(&self.zone)
+    }
+
+    /// "Works until" in words, if the form has an address for afterwards.
+    pub(crate) fn end_of_offer(&self) -> Option<String> {
+        let form = &self.form;
+        if form.address().is_empty() { None } else { Some(in_words(&form.expires_at, &form.expires_time)) }
     }
 
     /// For a duplicate: names the copied options that keep visitors from its new target.
@@ -160,7 +176,8 @@ impl Editor {
         let options = [
             ("the start", !form.valid_from.is_empty()),
             ("the expiry", !form.expires_at.is_empty() && form.address().is_empty()),
-            ("the end with its address for afterwards", !form.address().is_empty()),
+            ("the end", !form.expires_at.is_empty() && !form.address().is_empty()),
+            ("the address for afterwards", !form.address().is_empty()),
             ("the visit limit", !form.max_visits.is_empty()),
             ("the preview in chats", self.shows_social()),
             ("the other targets", !form.filled_rows().is_empty()),

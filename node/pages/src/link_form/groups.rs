@@ -33,7 +33,7 @@ impl Editor {
         let start = phrase("From ", &in_words(&self.form.valid_from, &self.form.valid_time));
         let until = if start.is_empty() { "Until " } else { "until " };
         let end = phrase(until, &in_words(&self.form.expires_at, &self.form.expires_time));
-        let address = phrase("then ", short(self.form.address()));
+        let address = phrase(if end.is_empty() { "Afterwards: " } else { "then " }, short(self.form.address()));
         self.group(&["valid_from", "expires_at", "afterwards", "zone"], &[&start, &end, &address])
     }
 

@@ -53,11 +53,16 @@ impl LinkForm {
             typed.iter().map(|(field, _)| (*field, hashes.next().unwrap_or_else(|| hash("")))).collect();
         let is_edited = |field: &str| differ(field, &typed, &shown) && differ(field, &typed, &current);
 
+        // The hashes of `ENDING` are those of the day, the time and then the address.
+        let address = typed.iter().rposition(|(field, _)| *field == ENDING).unwrap_or_default();
+        let has_edited_date = differ(ENDING, &typed[..address], &shown);
+        let has_edited_address = typed[address] != shown[address];
+
         let mut contested = Vec::new();
         for (field, _) in typed.iter().filter(|(field, _)| is_edited(field) && differ(field, &current, &shown)) {
-            let has_address = !self.address().is_empty() || !newer.address().is_empty();
             let names = match *field {
-                ENDING if has_address => vec![ENDING, "afterwards"],
+                ENDING if has_edited_address && has_edited_date => vec![ENDING, "afterwards"],
+                ENDING if has_edited_address => vec!["afterwards"],
                 "rules_as_typed" => vec!["rules"],
                 field if field.starts_with("utm_") => vec!["Campaign"],
                 field => vec![field],

@@ -39,7 +39,7 @@ impl Clash {
             }
             Self::PartlyByRow(number) => {
                 format!(
-                    "row {number} comes first and goes on, so visitors who fit both rows keep its target; let it end before this row begins"
+                    "row {number} comes first and hasn’t ended by then, so visitors who fit both rows keep its target; let it end before this row begins"
                 )
             }
         }

@@ -6,7 +6,6 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
 use stint_model::domain::time_zone;
-use stint_model::domain::timestamp::UnixMs;
 
 use super::*;
 

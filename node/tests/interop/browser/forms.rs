@@ -30,7 +30,7 @@ async fn a_duplicate_keeps_a_pasted_campaign_names_what_it_copies_and_needs_a_pa
     }
     browser.press("Shorten").await;
     browser.sees("enter one for its duplicate").await;
-    browser.sees("With the expiry, the visit limit, the preview in chats and the other targets").await;
+    browser.sees("Also copied: the expiry, the visit limit, the preview in chats and the other targets").await;
     browser.fill("Password", "barley").await;
     browser.press("Create link").await;
     browser.sees("Your short link is ready").await;

@@ -90,7 +90,7 @@ async fn rules_from_the_api_keep_their_bytes_count_for_the_campaign_and_get_it_o
     let stats = wait_for_visits(&node.client(), "/api/v1/stats", 4, 0).await;
     assert_eq!(stats["groups"]["utm_campaign"], json!([{ "value": "autumn", "people": 4 }]), "{stats}");
 
-    browser.tick("Leave these targets as they are").await;
+    browser.tick("Don’t add the campaign to these targets").await;
     browser.press("Save").await;
     browser.sees("utm_campaign=autumn (languages de)").await;
     assert_eq!(arrivals(&node.visitor()).await[2], "https://example.com/de?sign=1&utm_campaign=autumn");

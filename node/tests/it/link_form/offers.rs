@@ -113,10 +113,51 @@ async fn a_conflict_treats_the_date_and_the_address_as_one() {
     assert_eq!([unrelated.values("expires_at"), unrelated.values("afterwards")], [["2080-02-29"], [""]]);
 
     let refused = opened.send(&browser, &[("expires_at", "2080-03-31")]).await;
-    assert!(refused.text().contains("changed “Works until”, “Afterwards, send visitors to” too"), "{refused:?}");
+    assert!(refused.text().contains("You have changed “Works until” too"), "{refused:?}");
     Form::on(&refused).send(&browser, &[]).await;
     let phones = json!({ "url": APP, "devices": ["ios"] });
     assert_eq!(stored(&shop).await, json!([null, [over_from("2080-04-01T00:00:00.000Z"), phones]]));
+
+    let opened = Form::open(&browser, PAGE).await;
+    save(&browser, &[("expires_at", "2080-04-30")]).await;
+    let refused = opened.send(&browser, &[("afterwards", APP)]).await;
+    for text in [
+        "<dt>Works until</dt>",
+        "<bdi>31 Mar 2080</bdi></del>",
+        "<bdi>30 Apr 2080</bdi></dd>",
+        "You have changed “Afterwards, send visitors to” too",
+        "the form has your values for both",
+    ] {
+        assert!(refused.text().contains(text), "{text} in {refused:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_page_says_so_if_a_row_takes_the_place_of_a_removed_end() {
+    let (_node, browser, shop) = Box::pin(start()).await;
+    store(&shop, None, json!([over_from("2080-04-01T00:00:00Z"), over_from("2020-01-01T00:00:00Z")])).await;
+    for has_note in [true, false] {
+        let saved = save(&browser, &[("expires_at", ""), ("afterwards", "")]).await;
+        let page = browser.open(saved.header("location").trim_end_matches("#done")).await;
+        let note = "has become the link’s end: <a href=\"#schedule\">“Works until”</a> is now 31 Dec 2019.";
+        assert_eq!(page.text().contains(note), has_note, "{page:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_new_link_is_refused_with_a_copied_end_that_has_passed_or_a_row_without_a_target() {
+    let (_node, browser, shop) = Box::pin(start()).await;
+    store(&shop, None, json!([over_from("2020-03-01T00:00:00Z")])).await;
+    let duplicate = Form::open(&browser, "/ui/new?duplicate=offer").await;
+    let ended = duplicate.send(&browser, &[]).await;
+    assert!(between(&ended, "id=\"expires_at-help\"", '<').contains("This time has passed"), "{ended:?}");
+    assert_eq!(Form::on(&ended).send(&browser, &[("expires_at", "2080-03-01")]).await.status, 303);
+
+    let new = Form::open(&browser, "/ui/new").await;
+    for condition in [("rule_devices", "phone"), ("rule_local_from", "2080-03-01")] {
+        let page = new.send(&browser, &[("url", APP), condition]).await;
+        assert!(between(&page, "id=\"rule-error\"", '<').contains("Enter where these visitors go"), "{page:?}");
+    }
 }
 
 #[tokio::test]
