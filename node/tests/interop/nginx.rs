@@ -28,7 +28,10 @@ async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
             if found.as_str().starts_with(&format!("http://{address}")) {
                 assert!(found.path().starts_with("/s/"), "{path} leads to {found}");
                 let mut reached = open(&found).await;
-                if found.path().starts_with("/s/ui/") && found.path() != "/s/ui/report" {
+                if found.path() == "/s/ui/create" {
+                    assert_eq!(reached.header("location"), "/s/", "the form's target leads back to the form");
+                    reached = open(&at("/s/")).await;
+                } else if found.path().starts_with("/s/ui/") && found.path() != "/s/ui/report" {
                     assert!(reached.header("location").starts_with("/s/login"), "{found}: {reached:?}");
                     reached = open(&at(reached.header("location"))).await;
                 }
