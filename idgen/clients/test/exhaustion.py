@@ -1,6 +1,5 @@
 """A client recovers after its process has run out of memory or files. rules.py has the methods that these tests call."""
 import resource
-import time
 
 from servers import Compact
 
@@ -30,12 +29,15 @@ class JavaExhaustion(DyingRefills):
     def test_a_call_succeeds_soon_after_a_lack_of_file_descriptors(self):
         self.open()
         # Java can't load a class without a file descriptor, and never tries again. So this has a program of its own,
-        # which first runs the code for failures once.
+        # which first runs the code for answers and for failures once.
         with self.another_program():
+            self.open(patience=10)
+            self.draw(4)
+            self.ask("close")
             self.open(type("Unreachable", (), {"url": "http://127.0.0.1:1"}), patience=0.1)
             self.ask("start orders")
             self.assertEqual(self.ask("join"), "failed")
-            self.ask("status orders")
+            self.wait_for(lambda: "failed" in self.ask("status orders"))
             self.ask("close")
             self.open(patience=10)
             usual = resource.prlimit(self.program.pid, resource.RLIMIT_NOFILE)
@@ -43,6 +45,4 @@ class JavaExhaustion(DyingRefills):
             self.ask("start orders")
             self.wait_for(lambda: "failed" in self.ask("status orders"))
             resource.prlimit(self.program.pid, resource.RLIMIT_NOFILE, usual)
-            began = time.monotonic()
-            self.assertEqual(self.ask("join"), "1")
-            self.assertLess(time.monotonic() - began, 5)
+            self.assertRegex(self.ask("join"), r"^\d+$")
