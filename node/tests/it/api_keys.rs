@@ -36,7 +36,9 @@ async fn api_keys_are_not_stored_in_plain_text() {
     let key = created["key"].as_str().unwrap().to_owned();
     let data = node.dir.path().join("data");
     assert!(node.node.stop().await);
-    let database = std::fs::read(data.join("stint.db")).unwrap();
+    let mut database = std::fs::read(data.join("stint.db")).unwrap();
+    // If a background task was writing when the node stopped, the write-ahead log is still a file of its own.
+    database.extend(std::fs::read(data.join("stint.db-wal")).unwrap_or_default());
     assert!(database.windows(6).any(|window| window == b"secret"), "the key's name is in the database");
     assert!(
         !database.windows(key.len()).any(|window| window == key.as_bytes()),
