@@ -54,15 +54,20 @@ def set_up_servers(guide: Guide) -> None:
     in_parallel(lambda headings: guide.follow(*headings), parts)
 
 
+def set_up_fleet(guide: Guide, visitor: Visitor) -> None:
+    """Follows the guide up to the first link, and gives the visitor its API key."""
+    set_up_servers(guide)
+    guide.follow("Shorteners")
+    visitor.wait_for_site()
+    visitor.key = guide.follow("Create a link")
+
+
 def fleet(network: Network) -> None:
     network.boot(*FLEET)
     visitor = Visitor(network["outside"])
     apps = [network["app-1"], network["app-2"]]
     guide = Guide("running/several-machines.md", network, "admin")
-    set_up_servers(guide)
-    guide.follow("Shorteners")
-    visitor.wait_for_site()
-    visitor.key = guide.follow("Create a link")
+    set_up_fleet(guide, visitor)
     kept = visitor.shorten("kept")
     network["core-1"].run("grep -E '^STINT_CLUSTER__ID=[0-9a-f]{32}$' /etc/stint/allocator.env")
     network["admin"].wait_for('redis-cli -u "$(cat /etc/stint/redis_url)" INFO keyspace | grep keys=')
@@ -171,10 +176,7 @@ def total_loss(network: Network) -> None:
     visitor = Visitor(network["outside"])
     guide = Guide("running/several-machines.md", network, "admin")
     backup = Guide("running/backup.md", network, "admin")
-    set_up_servers(guide)
-    guide.follow("Shorteners")
-    visitor.wait_for_site()
-    visitor.key = guide.follow("Create a link")
+    set_up_fleet(guide, visitor)
     kept = visitor.shorten("kept")
     as_admin = "export STINT_KEY_FILE=/etc/stint/admin_key STINT_SERVER=https://sho.rt\n"
     network["admin"].run(as_admin + "stint namespaces create orders")
