@@ -179,7 +179,8 @@ fn advice(run: &Run, times: &Times, findings: &Findings, thresholds: &[Threshold
             let (limit, advice) = evidence.explanation();
             // If the servers refused too many requests, a faster load test wouldn't have passed either.
             let too_many_failed = thresholds.iter().any(|it| !it.is_about_speed() && !it.met);
-            (limit.filter(|_| !too_many_failed), advice.into_iter().collect())
+            let limit = if too_many_failed { None } else { limit };
+            (limit, advice.into_iter().collect())
         }
         Pace::Cap(rate) if options.p95.or(options.p99).is_some() && findings.scheduled.is_some() && !options.smoke => {
             let note = "with --rate, a server that stalls gets fewer requests, so the percentiles hide the stall";
