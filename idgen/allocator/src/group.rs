@@ -7,6 +7,7 @@ mod commands;
 mod description;
 mod distance;
 mod event_log;
+mod export;
 mod freshness;
 mod hand_over;
 mod leader;
@@ -107,6 +108,7 @@ pub struct Group {
     cluster: Cluster,
     raft: Raft,
     disk: Arc<dyn MemberDisk>,
+    log_tail: Box<dyn export::LogTail>,
     state: StateMachine,
     peers: Peers,
     elections: Arc<Elections>,
@@ -196,6 +198,7 @@ impl Group {
         let cluster = identity.cluster.clone().expect("the caller has checked that the data belongs to a cluster");
         let state = StateMachine::restore(snapshots).map_err(OpenError::Snapshot)?;
         let had_log = log.get_log_state().await.map_err(consensus)?.last_log_id.is_some();
+        let log_tail = Box::new(tokio::sync::Mutex::new(log.get_log_reader().await));
         let config = options.raft_config(peers.round_trip()).map_err(consensus)?;
         // Elections stay off until `begin` has checked that this member's data can be trusted.
         let config = Arc::new(openraft::Config { enable_elect: false, ..config });
@@ -218,6 +221,7 @@ impl Group {
             cluster,
             raft,
             disk,
+            log_tail,
             state,
             peers,
             elections,
@@ -396,15 +400,7 @@ impl Allocator for Group {
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {
-        let now_ms = self.now_ms();
-        self.state.read(|replica| {
-            let state = replica.state.export(now_ms).map_err(CoordinationError::unavailable)?;
-            if state.time_ms() == 0 {
-                return Err(CoordinationError::unavailable("this member has no data yet"));
-            }
-            let members = replica.membership.nodes().map(|(_, member)| member.address.clone()).collect();
-            Ok(GroupExport::new(self.cluster.id.to_string(), members, state))
-        })
+        self.export_stored().await
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {

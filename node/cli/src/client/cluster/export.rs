@@ -57,7 +57,7 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
         written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
     }
     console.note(format_args!("exported {}", describe(&export)?));
-    // A member that is left alone can lack entries that the others have committed, or not know of their commit.
+    // A member that is left alone can lack entries that the others have committed without it.
     if allocators.status().await.is_ok_and(|status| status.leader.is_none()) {
         console.note(
             "the group has no leader, so the export can lack the last changes before the loss. An import skips the IDs \
