@@ -63,6 +63,16 @@ async fn ids_drawn_through_two_shorteners_are_distinct_while_the_leader_is_kille
 }
 
 #[tokio::test]
+async fn a_namespace_that_was_created_just_before_the_leader_was_killed_is_found() {
+    let mut cluster = Cluster::start_three().await;
+    let shortener = cluster.serve(1, &[]).await;
+    let leader = cluster.wait_for_leader().await;
+    create_orders(&shortener.client()).await;
+    cluster.take(leader).kill().await;
+    assert_eq!(draw(&shortener.client(), 1).await.len(), 1);
+}
+
+#[tokio::test]
 async fn without_a_quorum_a_node_issues_its_reserved_ids_and_recovers_by_itself_afterwards() {
     let mut cluster = Cluster::start_three().await;
     let blocks = [("STINT_IDS__MIN_BLOCK", "500"), ("STINT_IDS__MAX_BLOCK", "500")];

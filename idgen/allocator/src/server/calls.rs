@@ -6,7 +6,7 @@
 //! - Even an empty node answers `hello` and `join`, because they are how it gets into a cluster.
 //! - Raft's own calls go to openraft, unless this member's data may be incomplete.
 //! - Commands go to the leader's proposer. A follower forwards them once.
-//! - Most queries are forwarded too, but a follower answers them itself if the leader doesn't.
+//! - Most queries are forwarded too, but a follower answers them itself if the leader doesn't (`group::freshness`).
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ use super::super::rpc::{
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
 use crate::admin_log::is_administrative;
-use crate::ports::coordination::{Allocator, CoordinationError, Listed, MemberChange};
+use crate::ports::coordination::{Allocator, Listed, MemberChange};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
 use crate::recent_entries::Progress;
@@ -121,11 +121,11 @@ async fn answer_if_allowed(
         describe_group(group, path, response.headers_mut());
         return Ok(response);
     }
-    if path == path::AUDIT || FOR_THE_LEADER.contains(&path) {
-        let is_fresh = Box::pin(group.await_applied(arrived)).await;
-        if path == path::EXPORT && !is_fresh {
-            group.check_no_election_pending()?;
-        }
+    if path == path::AUDIT {
+        // Never refused: an audit stays with one member, and gets any later records with its next call.
+        Box::pin(group.await_applied(arrived)).await;
+    } else if FOR_THE_LEADER.contains(&path) && !Box::pin(group.await_applied(arrived)).await {
+        group.check_no_election_pending()?;
     }
     answer_for_group(group, path, headers, &body).await
 }
@@ -332,12 +332,8 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             let pool: NamespaceName = decode_record(body).map_err(Refusal::unreadable)?;
             Ok(json(&group.pool_leases(&pool).await?))
         }
-        path::NAMESPACE => match group.namespace_report(&decode_record(body).map_err(Refusal::unreadable)?) {
-            // Without a leader, don't answer "not found": the namespace may be in entries that this member lacks.
-            None if group.leader().is_none() => Err(CoordinationError::unavailable("there is no leader").into()),
-            report => Ok(json(&report)),
-        },
-        path::PATTERN => Ok(json(&group.pattern_status(&decode_record(body).map_err(Refusal::unreadable)?))),
+        path::NAMESPACE => look_up(group, body, Group::namespace_report),
+        path::PATTERN => look_up(group, body, Group::pattern_status),
         path::EXPORT => Ok(encode_record(&group.export().await?).into()),
         path::GRANTS => {
             let GrantsRequest { namespace, count, only_live } = decode_record(body).map_err(Refusal::unreadable)?;
@@ -352,6 +348,19 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             Ok(encode_record(&group.state().audit().read(after)?).into())
         }
     }
+}
+
+/// Answers a query for the namespace or pattern whose name is in `body`.
+fn look_up<T: serde::Serialize>(group: &Group, body: &[u8], find: fn(&Group, &NamespaceName) -> Option<T>) -> Answer {
+    let name = decode_record(body).map_err(Refusal::unreadable)?;
+    // Checked before the lookup. In the other order, this member could apply the missing entry in between, begin to
+    // lead, and pass the check with an outdated result.
+    let may_deny = group.check_knows_all_names();
+    let found = find(group, &name);
+    if found.is_none() {
+        may_deny?;
+    }
+    Ok(json(&found))
 }
 
 fn json(answer: &impl serde::Serialize) -> Bytes {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::TryStreamExt as _;
 use openraft::async_runtime::WatchReceiver;
 use stint_testbed::{eventually, wait_for};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::cluster::TestCluster;
 use crate::group::Group;
@@ -21,46 +21,61 @@ fn set_timers(cluster: &TestCluster, are_on: bool) {
     }
 }
 
-/// Commits a grant, and returns its end once all members have stored it. No heartbeat follows.
-async fn grant_without_heartbeats(cluster: &TestCluster, leader: &Group) -> u64 {
-    // A leader refuses commands if its last heartbeats are too old, which can happen on a busy machine.
-    let reply = wait_for("a grant", async || {
-        set_timers(cluster, false);
-        let reply = leader.submit(grant(1, 1)).await.ok();
-        leader.raft().runtime_config().heartbeat(reply.is_none());
-        reply
-    });
-    let end = granted(reply.await).range.end();
+/// Commits a grant, after which no heartbeat follows. Returns the grant's end, and a follower that has stored the grant
+/// but is still not told of its commit after 200 ms.
+///
+/// That is certain only of the follower that has completed the majority. The other one may get the entry and its commit
+/// in one append.
+async fn grant_without_heartbeats(cluster: &TestCluster, leader: u64) -> (u64, u64) {
+    let leader = cluster.node(leader).group();
     let last_index = |group: &Group| group.raft().metrics().borrow_watched().last_log_index;
-    let is_stored = || cluster.nodes().all(|node| last_index(node.group()) == last_index(leader));
-    eventually("all members have stored the grant", || async { is_stored() }).await;
-    end
+    let mut request = 0;
+    // On a busy machine, an attempt can fail: a leader refuses commands if its last heartbeats are too old, and a
+    // heartbeat that was already due can announce the commit.
+    wait_for("a commit that no append of its own announces", async || {
+        set_timers(cluster, false);
+        request += 1;
+        let Ok(reply) = leader.submit(grant(1, request)).await else {
+            leader.raft().runtime_config().heartbeat(true);
+            return None;
+        };
+        let end = granted(reply).range.end();
+        let is_stored = || cluster.nodes().all(|node| last_index(node.group()) == last_index(leader));
+        eventually("all members have stored the grant", || async { is_stored() }).await;
+        let lagging = || cluster.nodes().find(|node| node.group().floor(&links()) < Some(end));
+        let all_apply = eventually("all members apply the grant", || async { lagging().is_none() });
+        let _ = timeout(Duration::from_millis(200), all_apply).await;
+        Some((end, lagging()?.node_id))
+    })
+    .await
 }
 
-/// A group with the namespace `links`, its leader and one follower.
-async fn start() -> (TestCluster, u64, u64) {
+/// A group in which all members know the namespace `links`, and its leader.
+async fn start() -> (TestCluster, u64) {
     let cluster = TestCluster::found(3).await;
     cluster.holder().submit(create_links()).await.unwrap();
+    let is_known = || cluster.nodes().all(|node| node.group().floor(&links()).is_some());
+    eventually("all members know the namespace", || async { is_known() }).await;
     let leader = cluster.leader().await;
-    (cluster, leader, leader % 3 + 1)
+    (cluster, leader)
 }
 
 #[tokio::test]
 async fn a_follower_gets_one_append_for_a_commit_and_applies_it_after_a_heartbeat() {
-    let (cluster, leader, follower) = start().await;
-    let end = grant_without_heartbeats(&cluster, cluster.node(leader).group()).await;
+    let (cluster, leader) = start().await;
+    let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
     let follower = cluster.node(follower).group();
-    let applied = || eventually("the follower applies", || async { follower.floor(&links()) >= Some(end) });
-    assert!(timeout(Duration::from_millis(200), applied()).await.is_err(), "a second append has announced the commit");
+    assert!(follower.floor(&links()) < Some(end), "a second append has announced the commit");
     cluster.node(leader).group().raft().runtime_config().heartbeat(true);
-    applied().await;
+    eventually("the follower applies", || async { follower.floor(&links()) >= Some(end) }).await;
     set_timers(&cluster, true);
     cluster.stop().await;
 }
 
 #[tokio::test]
 async fn every_member_knows_a_fresh_id_and_one_that_is_left_alone_still_traces_it() {
-    let (mut cluster, leader, follower) = start().await;
+    let (mut cluster, leader) = start().await;
+    let follower = leader % 3 + 1;
     let mut id = 0;
     for request in 1..=9 {
         let through = cluster.holder_through(request % 3 + 1);
@@ -86,17 +101,61 @@ async fn every_member_knows_a_fresh_id_and_one_that_is_left_alone_still_traces_i
 }
 
 #[tokio::test]
-async fn an_export_has_a_grant_that_the_leader_confirmed_just_before_it_was_lost() {
-    let (cluster, leader, follower) = start().await;
-    let end = grant_without_heartbeats(&cluster, cluster.node(leader).group()).await;
+async fn no_query_misses_a_confirmed_grant_while_a_new_leader_may_be_elected() {
+    let (cluster, leader) = start().await;
+    let began = Instant::now();
+    let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
     cluster.silence_node(leader);
+
+    // Elections are off, so the follower answers only once it takes the majority for lost, a second later.
     let holder = cluster.holder_through(follower);
-    let (export, ()) = tokio::join!(holder.export(), async {
-        // By then, the follower has given up waiting for the leader.
-        let _ = timeout(Duration::from_millis(400), std::future::pending::<()>()).await;
-        set_timers(&cluster, true);
-    });
-    let export = serde_json::to_value(export.unwrap().state).unwrap();
+    let check = |query: &str, floor: Option<u64>| {
+        assert!(floor == Some(end) || began.elapsed() >= Duration::from_secs(1), "{query} says {floor:?}, not {end}");
+    };
+    let status = async {
+        let status = holder.status().await.unwrap();
+        check("the status", status.namespaces.first().map(|namespace| namespace.floor));
+    };
+    let report = async {
+        let report = holder.namespace(&links()).await.unwrap();
+        check("the namespace", report.map(|report| report.status.floor));
+    };
+    let grants = async {
+        let grants = holder.latest_grants(&links(), 1, false).await.unwrap().unwrap();
+        check("the list of grants", grants.first().map(|grant| grant.range.end()));
+    };
+    tokio::join!(status, report, grants);
+    set_timers(&cluster, true);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_follower_never_says_that_a_namespace_or_a_pattern_does_not_exist() {
+    let (cluster, leader) = start().await;
+    let follower = leader % 3 + 1;
+    set_timers(&cluster, false);
+    cluster.node(leader).group().raft().runtime_config().heartbeat(true);
+    // The follower still hears the leader, but it can't ask whether there are entries that it hasn't received yet.
+    cluster.silence_calls(follower, leader);
+
+    let holder = cluster.holder_through(follower);
+    let name = "orders".parse().unwrap();
+    let (namespace, pattern) = tokio::join!(holder.namespace(&name), holder.pattern_of(&name));
+    assert!(namespace.is_err() && pattern.is_err(), "{namespace:?}, {pattern:?}");
+    assert!(cluster.holder().namespace(&name).await.unwrap().is_none());
+    set_timers(&cluster, true);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn the_export_of_the_last_member_has_a_grant_that_it_has_stored_but_not_applied() {
+    let (cluster, leader) = start().await;
+    let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
+    cluster.silence_node(follower);
+
+    let export = cluster.holder_through(follower).export().await.unwrap().state;
+    let export = serde_json::to_value(export).unwrap();
     assert_eq!(export["namespaces"][0]["floor"], end, "{export}");
+    set_timers(&cluster, true);
     cluster.stop().await;
 }
