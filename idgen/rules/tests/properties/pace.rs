@@ -203,3 +203,18 @@ fn links_begin_at_their_start_after_the_repair_of_a_new_group() {
     assert_eq!(group.create("links", 1 << 53), 0);
     assert_eq!(group.orders() / 1_000_000_000_000, 31, "a year at a million IDs a second");
 }
+
+#[test]
+fn a_request_is_limited_although_the_higher_limit_that_allows_it_is_not_applied_yet() {
+    let mut group = Group::new();
+    group.create("small", 10);
+    let Group { state, mut pace, now_ms } = group;
+    let mut hold_back = |mut command| pace.hold_back(&state, &mut command, Duration::from_millis(now_ms));
+    let take = |count| Command::Take { namespace: name("small"), count };
+
+    assert_eq!(hold_back(Command::RaiseLimit { namespace: name("small"), limit: 1 << 40 }), None);
+    assert_eq!(hold_back(take(1 << 39)), Some(Reply::Refused(Refusal::TooManyAtOnce(MAX_IDS_AT_ONCE))));
+    assert_eq!(hold_back(take(MAX_IDS_AT_ONCE)), None);
+    assert!(matches!(hold_back(take(MAX_IDS_AT_ONCE)), Some(Reply::Wait { .. })));
+    assert_eq!(hold_back(take(1 << 41)), None, "the state machine refuses this one as exhausted");
+}

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use super::skips::{HOUR_MS, PER_MS, RESTORED, RESTORED_PER_MS, RESTORED_PER_MS_AT_FIRST};
 use super::{MAX_NAMESPACES, Restores, State};
-use crate::allocator::{Command, NamespaceName, Refusal, Reply};
+use crate::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
 
 /// The burst size of a namespace's rate limit, and therefore the maximum number of IDs for one command.
 pub const MAX_IDS_AT_ONCE: u64 = 100_000_000;
@@ -49,6 +49,9 @@ pub struct Pace {
     /// The tokens charged for the IDs that restores have skipped. Each namespace's buckets start that much emptier.
     skipped: UsedTokens,
     namespaces: BTreeMap<NamespaceName, UsedTokens>,
+    /// The highest limit that a command of this term has asked for, in each namespace. Until that command is applied, the
+    /// state has the old limit, by which a large request would seem to get few IDs or none, and would pass uncounted.
+    raised_limits: BTreeMap<NamespaceName, u64>,
 }
 
 /// How many tokens (IDs) were used up in each of the two buckets at the monotonic time `at_ms`.
@@ -66,7 +69,8 @@ impl Pace {
         // than the first did, and must still pass all IDs that were granted in between.
         let restores = state.restores;
         let skipped = UsedTokens { ids: [0; 2], at_ms: restores.at_ms }.plus(restores.skipped).refilled(state.clock_ms);
-        Self { restores, skipped: UsedTokens { at_ms: millis(monotonic), ..skipped }, namespaces: BTreeMap::new() }
+        let skipped = UsedTokens { at_ms: millis(monotonic), ..skipped };
+        Self { restores, skipped, namespaces: BTreeMap::new(), raised_limits: BTreeMap::new() }
     }
 
     /// Applies the rate limit. Returns a reply if the command must not be added to the log now, and otherwise counts
@@ -75,7 +79,13 @@ impl Pace {
         if self.restores != state.restores {
             *self = Self::new(state, monotonic);
         }
-        let (name, ids) = ids_of(state, command)?;
+        if let Command::RaiseLimit { namespace, limit } = command
+            && state.namespaces.contains_key(namespace)
+        {
+            let highest = self.raised_limits.entry(namespace.clone()).or_default();
+            *highest = (*limit).max(*highest);
+        }
+        let (name, ids) = ids_of(command, |name| self.ids_left(state, name))?;
         // The short-term bucket never holds this many tokens, so waiting wouldn't help.
         if ids > MAX_IDS_AT_ONCE {
             return Some(Reply::Refused(Refusal::TooManyAtOnce(MAX_IDS_AT_ONCE)));
@@ -97,6 +107,15 @@ impl Pace {
         *used = used.plus(ids);
         None
     }
+
+    /// How many IDs a namespace can have left when the next command is applied.
+    fn ids_left(&self, state: &State, name: &NamespaceName) -> u64 {
+        // An unknown namespace may be created by an earlier command of the same log entry, with any size.
+        let Some(namespace) = state.namespaces.get(name) else { return u64::MAX };
+        let raised = self.raised_limits.get(name).copied().unwrap_or(0);
+        let spec = NamespaceSpec { limit: namespace.spec.limit.max(raised), ..namespace.spec };
+        spec.counter_limit().saturating_sub(namespace.floor)
+    }
 }
 
 /// The namespace from which a command takes IDs, and how many it can get at most. `None` if the command isn't
@@ -106,11 +125,7 @@ impl Pace {
 /// or none. If it asks for more than are left, the state machine refuses it as `Exhausted`, and no floor moves, so it
 /// is exempt. Otherwise the client would be told to wait for IDs that it can never get, or get the wrong refusal, and
 /// the command would use up tokens that other requests need.
-fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceName, u64)> {
-    // An unknown namespace may be created by an earlier command of the same log entry, with any size.
-    let left = |name: &NamespaceName| {
-        state.namespaces.get(name).map_or(u64::MAX, |it| it.spec.counter_limit().saturating_sub(it.floor))
-    };
+fn ids_of(command: &mut Command, left: impl Fn(&NamespaceName) -> u64) -> Option<(&NamespaceName, u64)> {
     match command {
         Command::Grant { namespace, want, .. } | Command::GrantScrambled { namespace, want, .. }
             if !namespace.is_links() =>
