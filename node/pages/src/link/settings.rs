@@ -45,6 +45,8 @@ struct SettingsPage {
     end_from_row: Option<String>,
     version: i64,
     history: LinkHistory,
+    /// Whether the link has an address in "Afterwards, send visitors to".
+    is_offer: bool,
     /// Whether the user may set the default colour of the team's QR codes.
     may_choose_color: bool,
     /// The name of the link's team. Only operators see it, and can hand the link to one of `other_teams`.
@@ -100,7 +102,7 @@ pub(super) async fn show(
         return bin::deleted(&api, &session, &code, false).await;
     };
     let mut shown = Visit { api: &api, session: &session, zone }.page(&link, None, &look).await?;
-    shown.conflict = seen.filter(|seen| *seen < link.version).map(|seen| shown.conflict_since(seen, &link));
+    shown.conflict = seen.filter(|seen| *seen < link.version).map(|seen| shown.conflict_since(seen));
     if row_is_end {
         shown.end_from_row = shown.editor.end_of_offer();
     }
@@ -233,6 +235,7 @@ impl Visit<'_> {
             end_from_row: None,
             version: link.version,
             history: api.links.history(&api.path_name(link), &session.permit()?).await?,
+            is_offer: has_address(link),
             team,
             other_teams,
             chosen_team: String::new(),
@@ -256,26 +259,30 @@ impl Visit<'_> {
             && contested.iter().any(|field| ["expires_at", "afterwards"].contains(field));
         let shown = self.page(link, Some(form), &Look::default()).await?;
         let contested = contested.into_iter().map(|field| format!("“{}”", label(field))).collect::<Vec<_>>().join(", ");
-        let conflict =
-            Some(Conflict { has_edits: true, contested, replaces_ending, ..shown.conflict_since(seen, link) });
+        let conflict = Some(Conflict { has_edits: true, contested, replaces_ending, ..shown.conflict_since(seen) });
         Ok(page(StatusCode::CONFLICT, &SettingsPage { conflict, ..shown }))
     }
 }
 
 impl SettingsPage {
-    fn conflict_since(&self, version: i64, link: &Link) -> Conflict {
-        let events = if has_address(link) {
+    /// What happened after this version, in the words of the form.
+    fn events_since(&self, version: i64) -> Vec<Event> {
+        if self.is_offer {
             events_of_offer(version, &self.history, &self.editor.zone)
         } else {
             events_after(version, &self.history)
-        };
+        }
+    }
+
+    fn conflict_since(&self, version: i64) -> Conflict {
+        let events = self.events_since(version);
         Conflict { events, has_edits: false, contested: String::new(), replaces_ending: false }
     }
 
     /// The history, unless it says only when the link was created, which the page shows anyway.
     fn events(&self) -> Vec<Event> {
         let is_plain = matches!(&self.history.entries[..], [created] if created.by.is_none());
-        if is_plain { Vec::new() } else { events_after(0, &self.history) }
+        if is_plain { Vec::new() } else { self.events_since(0) }
     }
 
     fn is_chosen(&self, team: &str) -> bool {

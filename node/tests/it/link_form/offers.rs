@@ -102,6 +102,17 @@ async fn the_page_names_a_row_that_ends_the_offer_earlier_and_what_applies_after
 }
 
 #[tokio::test]
+async fn the_history_shows_an_extension_as_a_change_of_the_date() {
+    let (_node, browser, shop) = Box::pin(start()).await;
+    store(&shop, None, json!([over_from("2080-03-01T00:00:00.000Z")])).await;
+    save(&browser, &[("expires_at", "2080-03-31")]).await;
+    let page = browser.open(PAGE).await;
+    for text in ["<dt>Works until</dt>", "<bdi>29 Feb 2080</bdi></del>", "<bdi>31 Mar 2080</bdi></dd>"] {
+        assert!(page.text().contains(text), "{text} in {page:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_conflict_treats_the_date_and_the_address_as_one() {
     let (_node, browser, shop) = Box::pin(start()).await;
     let march = over_from("2080-03-01T00:00:00.000Z");
