@@ -100,7 +100,7 @@ fn summary(status: Verdict, features: &[(Feature, FeatureStatus)], worst: &Advic
         Some((Feature::Ids, _)) => "IDs can’t be issued:",
         None if status == Verdict::Fail => "Act now:",
         None if matches!(worst.kind, "task-fails" | "statistics-late") => "Requests work, but",
-        None if worst.kind == losses::KIND || worst.fact.contains("will fail") => "Act soon:",
+        None if worst.is_urgent => "Act soon:",
         None => "Everything works, but",
     };
     format!("{effect} {}.", worst.fact)

@@ -29,6 +29,9 @@ pub struct Advice {
     pub action: String,
     /// The section of `/docs/runbook` that says more.
     pub section: &'static str,
+    /// Whether something fails or is lost, even if no feature is down. This decides how the summary begins.
+    #[serde(skip)]
+    pub(super) is_urgent: bool,
 }
 
 impl Advice {
@@ -38,7 +41,7 @@ impl Advice {
         fact: impl Into<String>,
         action: impl Into<String>,
     ) -> Self {
-        Self { kind, fact: fact.into(), detail: String::new(), action: action.into(), section }
+        Self { kind, fact: fact.into(), detail: String::new(), action: action.into(), section, is_urgent: false }
     }
 
     pub(super) fn because(self, detail: &str) -> Self {
@@ -324,7 +327,10 @@ impl Advice {
                 "Look for services that restart again and again.",
             ),
             Finding::Certificate(port, problem) => super::certificates::advice(*port, problem),
-            Finding::Warning(warning) => Self::new("warning", DOCTOR, &warning.problem, sentence(&warning.remedy)),
+            Finding::Warning(warning) => Self {
+                is_urgent: warning.is_urgent,
+                ..Self::new("warning", DOCTOR, &warning.problem, sentence(&warning.remedy))
+            },
         }
     }
 

@@ -4,8 +4,6 @@ use stint_telemetry::losses::DroppedWork;
 
 use super::Advice;
 
-pub(super) const KIND: &str = "work-dropped";
-
 pub(super) fn advice(loss: DroppedWork, count: u64) -> Advice {
     let (fact, action) = match loss {
         DroppedWork::Connections => (
@@ -65,5 +63,5 @@ pub(super) fn advice(loss: DroppedWork, count: u64) -> Advice {
         _ => "stintworkdropped",
     };
     let detail = format!("stint_dropped_total{{what=\"{}\"}} has risen by {count}", loss.name());
-    Advice { kind: KIND, fact: fact.to_owned(), detail, action: action.to_owned(), section }
+    Advice { kind: "work-dropped", fact: fact.to_owned(), detail, action: action.to_owned(), section, is_urgent: true }
 }

@@ -32,6 +32,8 @@ async fn an_interrupted_restore_is_named_and_the_manual_completes_it() {
     let (node, _log) = serve(&url, &[]).await;
     let client = node.client();
     finds(&client, &["lacks 16 triggers", "domains.note_changed_domains"]).await;
+    let summary = client.get("/api/v1/diagnosis").await.json()["summary"].to_string();
+    assert_says(&summary, &["Act soon: some features will fail"]);
     let code = create(&client, "https://example.com/meanwhile").await;
     assert_eq!(client.location(&code).await, "https://example.com/meanwhile");
 

@@ -48,7 +48,7 @@ pub(in crate::postgres) async fn exposure(connection: &mut PgConnection) -> Opti
 pub(in crate::postgres) async fn lacking(connection: &mut PgConnection) -> Option<Warning> {
     let warning = |(privileges, tables, role): (Option<String>, Option<String>, String)| {
         let (privileges, tables) = privileges.zip(tables)?;
-        Some(Warning::new(
+        Some(Warning::urgent(
             "the database role lacks privileges, so some requests will fail",
             format!("run `GRANT {privileges} ON {tables} TO {role}` as the owner of the tables"),
         ))

@@ -139,7 +139,7 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
     }
     if !broken.is_empty() {
         let cures: Vec<_> = broken.iter().map(|object| object.repair()).collect();
-        warnings.push(Warning::new(
+        warnings.push(Warning::urgent(
             format!(
                 "some features will fail, because the database has {}",
                 describe(&broken, ["disabled ", "invalid ", ""])
@@ -153,7 +153,7 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
     }
     let as_replica = "SELECT 1 WHERE current_setting('session_replication_role') = 'replica'";
     if !fetch_unless_locked(connection, as_replica).await?.is_empty() {
-        warnings.push(Warning::new(
+        warnings.push(Warning::urgent(
             "some features will fail, because session_replication_role = replica turns all triggers off",
             "reset that parameter for Stint's role and database, and restart the nodes",
         ));
@@ -162,7 +162,7 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
 }
 
 fn lacks(effect: &str, missing: &[&Object]) -> Warning {
-    Warning::new(
+    Warning::urgent(
         format!("{effect}, because the database lacks {}", describe(missing, [""; 3])),
         "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
          restore\" in docs/running/backup.md",
