@@ -33,7 +33,10 @@ fn has_target(value: &Value) -> bool {
 /// Whether an object maps names to targets, instead of being one link. `fields` is the text after its `{`.
 pub(super) fn is_map(fields: &[u8]) -> bool {
     let text = String::from_utf8_lossy(fields);
-    let (mut rest, mut entries, mut targets, mut headings) = (&*text, 0, 0, 0);
+    let mut rest = &*text;
+    let mut entries = 0;
+    let mut targets = 0;
+    let mut headings = 0;
     while entries < SAMPLE
         && let Some((key, after)) = take::<String>(rest, ':')
         && let Some((value, after)) = take::<Value>(after, ',')
@@ -41,7 +44,8 @@ pub(super) fn is_map(fields: &[u8]) -> bool {
         targets += usize::from(has_target(&value));
         let is_heading = matches!(Field::named(&key), Some(Field::Url | Field::ShortUrl | Field::Alias));
         headings += usize::from(is_heading || has_part(&plain(&key), "url href") || key == "from" || key == "to");
-        (rest, entries) = (after, entries + 1);
+        rest = after;
+        entries += 1;
     }
     targets * 3 > entries * 2 && headings * 3 < entries
 }
