@@ -7,7 +7,6 @@ mod commands;
 mod description;
 mod distance;
 mod event_log;
-mod export;
 mod freshness;
 mod hand_over;
 mod leader;
@@ -22,6 +21,7 @@ mod rollback;
 mod stamps;
 mod status;
 mod takes;
+mod unapplied;
 mod upkeep;
 mod versions;
 mod watch;
@@ -54,6 +54,7 @@ pub use self::priority::LEADER_PRIORITY_WAIT;
 use self::proposer::Proposer;
 pub(crate) use self::rollback::OtherHistory;
 pub use self::status::Calendar;
+use self::unapplied::Unapplied;
 use self::watch::MissedAnswers;
 use super::audit;
 pub use super::disk::Storage;
@@ -108,8 +109,8 @@ pub struct Group {
     cluster: Cluster,
     raft: Raft,
     disk: Arc<dyn MemberDisk>,
-    log_tail: Box<dyn export::LogTail>,
     state: StateMachine,
+    unapplied: Unapplied,
     peers: Peers,
     elections: Arc<Elections>,
     calendar: OnceLock<Calendar>,
@@ -198,7 +199,7 @@ impl Group {
         let cluster = identity.cluster.clone().expect("the caller has checked that the data belongs to a cluster");
         let state = StateMachine::restore(snapshots).map_err(OpenError::Snapshot)?;
         let had_log = log.get_log_state().await.map_err(consensus)?.last_log_id.is_some();
-        let log_tail = Box::new(tokio::sync::Mutex::new(log.get_log_reader().await));
+        let unapplied = Unapplied::new(log.get_log_reader().await);
         let config = options.raft_config(peers.round_trip()).map_err(consensus)?;
         // Elections stay off until `begin` has checked that this member's data can be trusted.
         let config = Arc::new(openraft::Config { enable_elect: false, ..config });
@@ -221,8 +222,8 @@ impl Group {
             cluster,
             raft,
             disk,
-            log_tail,
             state,
+            unapplied,
             peers,
             elections,
             calendar: OnceLock::new(),
@@ -400,7 +401,16 @@ impl Allocator for Group {
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {
-        self.export_stored().await
+        let now_ms = self.now_ms();
+        self.read_latest(|replica, latest| {
+            let state =
+                replica.state.export_with_uncommitted(latest, now_ms).map_err(CoordinationError::unavailable)?;
+            if state.time_ms() == 0 {
+                return Err(CoordinationError::unavailable("this member has no data yet"));
+            }
+            let members = replica.membership.nodes().map(|(_, member)| member.address.clone()).collect();
+            Ok(GroupExport::new(self.cluster.id.to_string(), members, state))
+        })
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
@@ -409,11 +419,11 @@ impl Allocator for Group {
 
     async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
         let now_ms = self.now_ms();
-        Ok(self.state.read(|replica| replica.state.pool_leases(pool, now_ms)))
+        Ok(self.read_latest(|_, state| state.pool_leases(pool, now_ms)))
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        Ok(self.state.read(|replica| replica.state.find_origin(namespace, id)))
+        Ok(self.read_latest(|_, state| state.find_origin(namespace, id)))
     }
 
     async fn latest_grants(
@@ -423,7 +433,7 @@ impl Allocator for Group {
         only_live: bool,
     ) -> Result<Option<Vec<GrantRecord>>, CoordinationError> {
         let count = count.min(MAX_LISTED_GRANTS);
-        Ok(Some(self.state.read(|replica| replica.state.latest_grants(namespace, count, only_live))))
+        Ok(Some(self.read_latest(|_, state| state.latest_grants(namespace, count, only_live))))
     }
 
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {

@@ -34,7 +34,7 @@ use super::super::rpc::{
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
 use crate::admin_log::is_administrative;
-use crate::ports::coordination::{Allocator, Listed, MemberChange};
+use crate::ports::coordination::{Allocator, CoordinationError, Listed, MemberChange};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
 use crate::recent_entries::Progress;
@@ -121,11 +121,12 @@ async fn answer_if_allowed(
         describe_group(group, path, response.headers_mut());
         return Ok(response);
     }
-    if path == path::AUDIT {
-        // Never refused: an audit stays with one member, and gets any later records with its next call.
-        Box::pin(group.await_applied(arrived)).await;
-    } else if FOR_THE_LEADER.contains(&path) && !Box::pin(group.await_applied(arrived)).await {
-        group.check_no_election_pending()?;
+    if path == path::AUDIT || FOR_THE_LEADER.contains(&path) {
+        let caught_up = Box::pin(group.catch_up_for_query(arrived)).await;
+        // The other queries are more useful with a slightly older answer than with none.
+        if path == path::EXPORT {
+            caught_up.map_err(CoordinationError::unavailable)?;
+        }
     }
     answer_for_group(group, path, headers, &body).await
 }
@@ -328,12 +329,9 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             Ok(listed) => Ok(group.json_with(&listed)),
         },
         path::POOLS => Ok(json(&group.worker_pools().await?)),
-        path::LEASES => {
-            let pool: NamespaceName = decode_record(body).map_err(Refusal::unreadable)?;
-            Ok(json(&group.pool_leases(&pool).await?))
-        }
-        path::NAMESPACE => look_up(group, body, Group::namespace_report),
-        path::PATTERN => look_up(group, body, Group::pattern_status),
+        path::LEASES => look_up(group, body, async |pool| group.pool_leases(&pool).await).await,
+        path::NAMESPACE => look_up(group, body, async |name| group.namespace(&name).await).await,
+        path::PATTERN => look_up(group, body, async |name| group.pattern_of(&name).await).await,
         path::EXPORT => Ok(encode_record(&group.export().await?).into()),
         path::GRANTS => {
             let GrantsRequest { namespace, count, only_live } = decode_record(body).map_err(Refusal::unreadable)?;
@@ -350,13 +348,17 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
     }
 }
 
-/// Answers a query for the namespace or pattern whose name is in `body`.
-fn look_up<T: serde::Serialize>(group: &Group, body: &[u8], find: fn(&Group, &NamespaceName) -> Option<T>) -> Answer {
+/// Answers a query for the namespace, pattern or pool whose name is in `body`.
+async fn look_up<T: serde::Serialize>(
+    group: &Group,
+    body: &[u8],
+    find: impl AsyncFnOnce(NamespaceName) -> Result<Option<T>, CoordinationError>,
+) -> Answer {
     let name = decode_record(body).map_err(Refusal::unreadable)?;
     // Checked before the lookup. In the other order, this member could apply the missing entry in between, begin to
     // lead, and pass the check with an outdated result.
     let may_deny = group.check_knows_all_names();
-    let found = find(group, &name);
+    let found = find(name).await?;
     if found.is_none() {
         may_deny?;
     }

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
 use openraft::async_runtime::WatchReceiver;
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
 use stint_testbed::{eventually, wait_for};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::cluster::TestCluster;
 use crate::group::Group;
 use crate::ports::coordination::Allocator;
-use crate::testing::{create_links, grant, granted, links};
+use crate::testing::{ORDERS, create_links, grant, granted, links};
 
 /// Turns heartbeats on or off. Elections too, because the followers would otherwise replace a silent leader.
 fn set_timers(cluster: &TestCluster, are_on: bool) {
@@ -21,33 +22,44 @@ fn set_timers(cluster: &TestCluster, are_on: bool) {
     }
 }
 
-/// Commits a grant, after which no heartbeat follows. Returns the grant's end, and a follower that has stored the grant
-/// but is still not told of its commit after 200 ms.
+/// Commits the command for an attempt, after which no heartbeat follows. Returns the reply, a follower that has stored the
+/// command but is still not told of its commit after 200 ms, and the number of the attempt.
 ///
 /// That is certain only of the follower that has completed the majority. The other one may get the entry and its commit
 /// in one append.
-async fn grant_without_heartbeats(cluster: &TestCluster, leader: u64) -> (u64, u64) {
+async fn commit_without_heartbeats(
+    cluster: &TestCluster,
+    leader: u64,
+    command: impl Fn(u64) -> Command,
+) -> (Reply, u64, u64) {
     let leader = cluster.node(leader).group();
     let last_index = |group: &Group| group.raft().metrics().borrow_watched().last_log_index;
-    let mut request = 0;
+    let applied = |group: &Group| group.state().read(|replica| replica.last_applied);
+    let mut attempt = 0;
     // On a busy machine, an attempt can fail: a leader refuses commands if its last heartbeats are too old, and a
     // heartbeat that was already due can announce the commit.
     wait_for("a commit that no append of its own announces", async || {
         set_timers(cluster, false);
-        request += 1;
-        let Ok(reply) = leader.submit(grant(1, request)).await else {
+        attempt += 1;
+        let Ok(reply) = leader.submit(command(attempt)).await else {
             leader.raft().runtime_config().heartbeat(true);
             return None;
         };
-        let end = granted(reply).range.end();
+        let committed = applied(leader);
         let is_stored = || cluster.nodes().all(|node| last_index(node.group()) == last_index(leader));
-        eventually("all members have stored the grant", || async { is_stored() }).await;
-        let lagging = || cluster.nodes().find(|node| node.group().floor(&links()) < Some(end));
-        let all_apply = eventually("all members apply the grant", || async { lagging().is_none() });
+        eventually("all members have stored the command", || async { is_stored() }).await;
+        let lagging = || cluster.nodes().find(|node| applied(node.group()) < committed);
+        let all_apply = eventually("all members apply the command", || async { lagging().is_none() });
         let _ = timeout(Duration::from_millis(200), all_apply).await;
-        Some((end, lagging()?.node_id))
+        Some((reply, lagging()?.node_id, attempt))
     })
     .await
+}
+
+/// The same for a grant. Returns its end, and the follower.
+async fn grant_without_heartbeats(cluster: &TestCluster, leader: u64) -> (u64, u64) {
+    let (reply, follower, _) = commit_without_heartbeats(cluster, leader, |attempt| grant(1, attempt)).await;
+    (granted(reply).range.end(), follower)
 }
 
 /// A group in which all members know the namespace `links`, and its leader.
@@ -101,36 +113,7 @@ async fn every_member_knows_a_fresh_id_and_one_that_is_left_alone_still_traces_i
 }
 
 #[tokio::test]
-async fn no_query_misses_a_confirmed_grant_while_a_new_leader_may_be_elected() {
-    let (cluster, leader) = start().await;
-    let began = Instant::now();
-    let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
-    cluster.silence_node(leader);
-
-    // Elections are off, so the follower answers only once it takes the majority for lost, a second later.
-    let holder = cluster.holder_through(follower);
-    let check = |query: &str, floor: Option<u64>| {
-        assert!(floor == Some(end) || began.elapsed() >= Duration::from_secs(1), "{query} says {floor:?}, not {end}");
-    };
-    let status = async {
-        let status = holder.status().await.unwrap();
-        check("the status", status.namespaces.first().map(|namespace| namespace.floor));
-    };
-    let report = async {
-        let report = holder.namespace(&links()).await.unwrap();
-        check("the namespace", report.map(|report| report.status.floor));
-    };
-    let grants = async {
-        let grants = holder.latest_grants(&links(), 1, false).await.unwrap().unwrap();
-        check("the list of grants", grants.first().map(|grant| grant.range.end()));
-    };
-    tokio::join!(status, report, grants);
-    set_timers(&cluster, true);
-    cluster.stop().await;
-}
-
-#[tokio::test]
-async fn a_follower_never_says_that_a_namespace_or_a_pattern_does_not_exist() {
+async fn a_follower_never_says_that_a_namespace_a_pattern_or_a_pool_does_not_exist() {
     let (cluster, leader) = start().await;
     let follower = leader % 3 + 1;
     set_timers(&cluster, false);
@@ -140,22 +123,54 @@ async fn a_follower_never_says_that_a_namespace_or_a_pattern_does_not_exist() {
 
     let holder = cluster.holder_through(follower);
     let name = "orders".parse().unwrap();
-    let (namespace, pattern) = tokio::join!(holder.namespace(&name), holder.pattern_of(&name));
-    assert!(namespace.is_err() && pattern.is_err(), "{namespace:?}, {pattern:?}");
+    let answers = tokio::join!(holder.namespace(&name), holder.pattern_of(&name), holder.pool_leases(&name));
+    assert!(matches!(answers, (Err(_), Err(_), Err(_))), "{answers:?}");
     assert!(cluster.holder().namespace(&name).await.unwrap().is_none());
     set_timers(&cluster, true);
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn the_export_of_the_last_member_has_a_grant_that_it_has_stored_but_not_applied() {
+async fn each_query_to_the_last_member_shows_a_grant_that_it_has_stored_but_not_applied() {
     let (cluster, leader) = start().await;
     let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
     cluster.silence_node(follower);
 
-    let export = cluster.holder_through(follower).export().await.unwrap().state;
+    let holder = cluster.holder_through(follower);
+    let name = links();
+    let (export, origin, grants, report, status) = tokio::join!(
+        holder.export(),
+        holder.find_origin(&name, end - 1),
+        holder.latest_grants(&name, 1, false),
+        holder.namespace(&name),
+        holder.status(),
+    );
+    assert!(matches!(origin, Ok(Some(IdOrigin::Granted(_)))), "{origin:?}");
+    assert_eq!(grants.unwrap().unwrap()[0].range.end(), end);
+    assert_eq!([report.unwrap().unwrap().status.floor, status.unwrap().namespaces[0].floor], [end; 2]);
+    let export = export.unwrap().state;
+    let applied_ms = cluster.node(follower).group().state().read(|replica| replica.state.clock_ms());
+    assert_eq!(export.time_ms(), applied_ms, "the follower can't know that the grant was committed");
     let export = serde_json::to_value(export).unwrap();
     assert_eq!(export["namespaces"][0]["floor"], end, "{export}");
+    set_timers(&cluster, true);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_namespace_that_may_not_be_committed_is_listed_but_no_node_gets_its_settings() {
+    let (cluster, leader) = start().await;
+    let name = |attempt| format!("orders-{attempt}").parse::<NamespaceName>().unwrap();
+    let create = |attempt| Command::CreateNamespace { name: name(attempt), spec: ORDERS };
+    let (reply, follower, attempt) = commit_without_heartbeats(&cluster, leader, create).await;
+    assert!(matches!(reply, Reply::Namespace { .. }), "{reply:?}");
+    cluster.silence_node(follower);
+
+    let holder = cluster.holder_through(follower);
+    let name = name(attempt);
+    let (status, report) = tokio::join!(holder.status(), holder.namespace(&name));
+    assert!(status.unwrap().namespaces.iter().any(|namespace| namespace.name == name));
+    assert!(report.is_err(), "{report:?}");
     set_timers(&cluster, true);
     cluster.stop().await;
 }

@@ -68,6 +68,30 @@ impl State {
         Ok(Export { group, namespaces, pools: self.export_pools(time_ms), more })
     }
 
+    /// Exports `latest`, which is this state after further commands that may not be committed.
+    ///
+    /// Those commands may come from a leader that was cut off, while its successor was already granting IDs. So two
+    /// things are not taken from them:
+    ///
+    /// - Their time. An import skips the IDs that may have been granted since the export's time, so with a later time it
+    ///   would skip too little.
+    /// - A new scrambled namespace, unless it has granted IDs, which proves that its creation was committed. The caller
+    ///   may have created it again at the successor, with another key, and IDs from two keys can be equal. An operator
+    ///   notices a missing namespace, but not a wrong key.
+    ///
+    /// # Errors
+    /// [`Refusal::ImportUnfinished`]
+    pub fn export_with_uncommitted(&self, latest: &Self, now_ms: u64) -> Result<Export, Refusal> {
+        let mut export = latest.export(self.clock_ms.min(now_ms))?;
+        export.more.retain(|more| match more {
+            More::Shaped { namespace, key: Some(_), .. } => {
+                self.namespaces.contains_key(&namespace.name) || namespace.totals.granted > 0
+            }
+            _ => true,
+        });
+        Ok(export)
+    }
+
     pub(super) fn check_no_import(&self) -> Result<(), Refusal> {
         match self.recovery.import {
             Some(Import { is_finished: false, .. }) => Err(Refusal::ImportUnfinished),
@@ -221,5 +245,36 @@ impl Namespace {
         let namespace = Self { spec, floor, totals, ..Self::new(created_with) };
         namespace.check().ok()?;
         Some(namespace)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::allocator::{Command, Shape, Stamped};
+    use crate::scramble::ScrambleKey;
+
+    #[test]
+    fn uncommitted_commands_give_an_export_neither_their_time_nor_an_unused_key() {
+        let name: NamespaceName = "orders".parse().unwrap();
+        let key = ScrambleKey::from_bytes([7; 16]);
+        let shape = Shape::Scrambled { digits: 12 };
+        let mut committed = State::default();
+        committed.apply(&Stamped { at_ms: 1_000, command: Command::RaiseTimeline { timeline: 1 } });
+
+        let mut latest = committed.clone();
+        let command =
+            Command::CreateShapedNamespace { name: name.clone(), shape, key: Some(key), quota: None, max_block: 100 };
+        latest.apply(&Stamped { at_ms: 2_000, command });
+        let exported = |committed: &State, latest: &State| {
+            let export = committed.export_with_uncommitted(latest, 9_000).unwrap();
+            (export.time_ms(), export.more.len())
+        };
+        assert_eq!(exported(&committed, &latest), (1_000, 0));
+        assert_eq!(exported(&latest, &latest), (2_000, 1));
+
+        let command = Command::TakeScrambled { namespace: name, count: 5, fingerprint: key.fingerprint() };
+        latest.apply(&Stamped { at_ms: 3_000, command });
+        assert_eq!(exported(&committed, &latest), (1_000, 1));
     }
 }

@@ -61,7 +61,8 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     if allocators.status().await.is_ok_and(|status| status.leader.is_none()) {
         console.note(
             "the group has no leader, so the export can lack the last changes before the loss. An import skips the IDs \
-             of that time, but repeat your last change of a namespace, pattern or pool if it is missing afterwards",
+             of that time. If a change of a namespace, pattern or pool is missing afterwards, see \"When a restore \
+             needs your help\" in docs/running/backup.md",
         );
     }
     Ok(())
