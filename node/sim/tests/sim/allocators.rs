@@ -13,7 +13,7 @@ use stint_allocator::group::GroupOptions;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::server::RpcServer;
-use stint_model::ports::coordination::Allocator;
+use stint_model::ports::coordination::{Allocator, Listed};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::SimClock;
@@ -173,9 +173,10 @@ impl AllocatorHost {
         let member = self.seat.lock().member.upgrade()?;
         let group = member.group()?;
         let status = group.status().now_or_never()?.ok()?;
-        let (clock_ms, state) = group.state().read(|replica| {
+        // The invariants are about applied entries. Without a leader, the status also shows stored ones.
+        let (clock_ms, namespaces, state) = group.state().read(|replica| {
             let bytes = with_state.then(|| replica.state.encode());
-            (replica.state.clock_ms(), bytes.as_deref().map(hash))
+            (replica.state.clock_ms(), Listed::All.among(&replica.state), bytes.as_deref().map(hash))
         });
         Some(Observation {
             node_id: status.node_id,
@@ -185,7 +186,7 @@ impl AllocatorHost {
             leads: group.leading().is_some(),
             applied: status.last_applied_index?,
             clock_ms,
-            namespaces: status.namespaces.into_iter().map(|it| (it.name, it.floor, it.totals)).collect(),
+            namespaces: namespaces.into_iter().map(|it| (it.name, it.floor, it.totals)).collect(),
             state,
             audit_violations: status.audit_violations,
         })
