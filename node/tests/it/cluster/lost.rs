@@ -44,15 +44,16 @@ async fn after_a_majority_was_lost_a_new_group_repeats_no_code_and_no_id() {
     let kept = codes.iter().next().unwrap().clone();
     let leads_to = followed(&client, &kept).await;
 
+    // The survivor is a follower, which still names its leader for a second after the loss.
+    if fleet.allocators.wait_for_leader().await == 1 {
+        assert!(fleet.allocators.command(&["transfer", "2"]).await.status.success());
+    }
     for node_id in [2, 3] {
         fleet.allocators.take(node_id).kill().await;
     }
+    let said = String::from_utf8(fleet.allocators.command(&["export", "-"]).await.stderr).unwrap();
+    assert!(said.contains("so the export can lack the last changes"), "{said}");
     assert_eq!(fleet.nodes.remove(0).terminate().await, Some(0));
-    eventually("the export warns that it can lack the last changes", || async {
-        let output = fleet.allocators.command(&["export", "-"]).await;
-        String::from_utf8_lossy(&output.stderr).contains("the group has no leader, so the export can lack")
-    })
-    .await;
     fleet.allocators.shell(&documented("export from the remaining member")).await;
     fleet.allocators.take(1).kill().await;
     for node_id in 1..=3 {

@@ -58,9 +58,9 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     }
     console.note(format_args!("exported {}", describe(&export)?));
     // A member that is left alone can lack entries that the others have committed without it.
-    if allocators.status().await.is_ok_and(|status| status.leader.is_none()) {
+    if allocators.status().await.is_ok_and(|status| !status.is_from_leader()) {
         console.note(
-            "the group has no leader, so the export can lack the last changes before the loss. An import skips the IDs \
+            "no leader answers, so the export can lack the last changes before the loss. An import skips the IDs \
              of that time. If a change of a namespace, pattern or pool is missing afterwards, see \"When a restore \
              needs your help\" in docs/running/backup.md",
         );
