@@ -11,7 +11,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use stint_model::ports::coordination::{Allocator, GroupExport};
+use stint_model::ports::coordination::{Allocator, GroupExport, Listed};
 use stint_model::ports::id_source::submit;
 
 use super::layout;
@@ -58,7 +58,7 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     }
     console.note(format_args!("exported {}", describe(&export)?));
     // A member that is left alone can lack entries that the others have committed without it.
-    if allocators.status().await.is_ok_and(|status| !status.is_from_leader()) {
+    if allocators.status_with(&Listed::Nothing).await.is_ok_and(|(status, _)| !status.is_from_leader()) {
         console.note(
             "no leader answers, so the export can lack the last changes before the loss. An import skips the IDs \
              of that time. If a change of a namespace, pattern or pool is missing afterwards, see \"When a restore \
