@@ -113,6 +113,22 @@ async fn every_member_knows_a_fresh_id_and_one_that_is_left_alone_still_traces_i
 }
 
 #[tokio::test]
+async fn an_export_has_a_grant_that_the_leader_confirmed_just_before_it_was_lost() {
+    let (cluster, leader) = start().await;
+    let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
+    cluster.silence_node(leader);
+    let holder = cluster.holder_through(follower);
+    let (export, ()) = tokio::join!(holder.export(), async {
+        // By then, the follower has given up waiting for the leader.
+        let _ = timeout(Duration::from_millis(400), std::future::pending::<()>()).await;
+        set_timers(&cluster, true);
+    });
+    let export = serde_json::to_value(export.unwrap().state).unwrap();
+    assert_eq!(export["namespaces"][0]["floor"], end, "{export}");
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_follower_never_says_that_a_namespace_a_pattern_or_a_pool_does_not_exist() {
     let (cluster, leader) = start().await;
     let follower = leader % 3 + 1;
