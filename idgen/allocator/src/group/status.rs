@@ -103,7 +103,7 @@ impl Group {
     }
 
     /// One namespace, as this member knows it.
-    pub(crate) fn namespace_report(&self, name: &NamespaceName) -> Option<NamespaceReport> {
+    pub(super) fn namespace_report(&self, name: &NamespaceName) -> Option<NamespaceReport> {
         let (now_ms, term) = (self.now_ms(), self.leading());
         self.read_latest(|replica, state| {
             // The creation must be committed. Nodes keep the settings with which they turn counters into IDs, and would
@@ -119,7 +119,7 @@ impl Group {
     }
 
     /// The namespace pattern, such as `tickets.*`, that matches `name`, as this member knows it.
-    pub(crate) fn pattern_status(&self, name: &NamespaceName) -> Option<PatternStatus> {
+    pub(super) fn pattern_status(&self, name: &NamespaceName) -> Option<PatternStatus> {
         self.state.read(|replica| replica.state.pattern_of(name))
     }
 

@@ -4,15 +4,15 @@
 //! majority is lost. The dead leader may have confirmed the entry, so an export would lack a grant whose IDs are in use.
 //! The follower therefore applies the rest of its log to a copy of its state, and answers queries from that.
 //!
-//! The copy can also include an entry that was never committed. Queries can afford that: the entry's caller was told that
-//! the outcome is unknown, and no command lowers a floor. The two exceptions are explained at
-//! `Group::namespace_report` and [`State::export_with_uncommitted`]. No command is ever decided on the copy.
+//! The copy can also include an entry that was never committed. Most queries may show such an entry, because its caller
+//! was told that the outcome is unknown, and no command lowers a floor. `Group::namespace_report` and
+//! [`State::export_with_uncommitted`] explain what they must leave out. The leader never uses the copy for a command.
 
 use std::fmt::{self, Debug};
 use std::io;
 
 use async_trait::async_trait;
-use openraft::{EntryPayload, RaftLogReader};
+use openraft::{EntryPayload, LogIdOptionExt as _, RaftLogReader};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{Stamped, State};
 
@@ -67,7 +67,7 @@ impl Group {
     /// Makes [`Self::read_latest`] include the entries that this member has stored by now.
     pub(super) async fn include_unapplied(&self) -> io::Result<()> {
         let applied = self.state.read(|replica| replica.last_applied);
-        let entries = self.unapplied.log.entries_from(applied.map_or(0, |id| id.index + 1)).await?;
+        let entries = self.unapplied.log.entries_from(applied.next_index()).await?;
         self.state.read(|replica| {
             let mut copy = self.unapplied.copy.lock();
             match entries.last() {
