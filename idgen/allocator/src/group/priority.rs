@@ -53,7 +53,8 @@ impl Group {
 
     /// Counts who loses the lead, and hands over whenever a preferred voter is due; never returns.
     pub(crate) async fn hand_over_by_priority(&self) {
-        let (mut backoff, mut last_index) = (TransferBackoff::default(), None);
+        let mut backoff = TransferBackoff::default();
+        let mut last_index = None;
         loop {
             sleep(self.scaled(LOOK_EVERY)).await;
             let shortest = self.priority.get().map_or(LEADER_PRIORITY_WAIT, |priority| priority.wait);

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn the_wait_doubles_from_the_second_loss_up_to_its_limit_until_the_member_has_led_for_as_long() {
-        let (mut backoff, seconds) = (TransferBackoff::default(), Duration::from_secs);
+        let mut backoff = TransferBackoff::default();
+        let seconds = Duration::from_secs;
         let after_each_loss = [0; 8].map(|now| {
             for leader in [Some(3), None, Some(3), None, Some(1)] {
                 backoff.note_leader(seconds(now), leader, WAIT);

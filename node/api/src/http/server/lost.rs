@@ -26,7 +26,8 @@ pub struct LostConnections {
 impl LostConnections {
     /// `over_limit` is the kind of loss if the port has too many connections. `port` is its name in the log.
     pub fn new(registry: &Registry, over_limit: DroppedWork, port: &'static str) -> Self {
-        let (over_limit, not_accepted) = (registry.loss(over_limit), registry.loss(DroppedWork::Accepts));
+        let over_limit = registry.loss(over_limit);
+        let not_accepted = registry.loss(DroppedWork::Accepts);
         Self { port, over_limit, not_accepted, episodes: LogDeduplicator::default() }
     }
 
