@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use crate::python::python_environment;
 use crate::support::resp::{create, start};
-use crate::support::{DEADLINE, RespClient};
+use crate::support::{Cluster, DEADLINE, RespClient, draw, free_address};
 
 const DJANGO: &str = r#"
 import sys, django.conf, redis
@@ -73,6 +73,30 @@ async fn both_caches_of_django_and_a_recent_redis_py_increment() {
         output_of(&format!("{venv}/bin/python"), &["-c", DJANGO, &url]).await,
         "False False 1 11\nFalse False 12 22\n23\n[False, None, 24, 25]\n[False, None, 26, 27]\n"
     );
+}
+
+const HIREDIS: &str = r#"
+import sys, redis
+assert redis.utils.HIREDIS_AVAILABLE
+try:
+    print(redis.from_url(sys.argv[1], socket_timeout=30).pipeline().incr("orders").incr("invoices").execute())
+except redis.ResponseError as error:
+    print("raised:", error)
+"#;
+
+#[tokio::test]
+async fn with_hiredis_redis_py_raises_the_error_of_a_transaction_instead_of_returning_it() {
+    let venv = python_environment("resp-hiredis", &[&["redis==8.2.1", "hiredis"]]).await;
+    let (mut cluster, address) = (Cluster::of(1).start_all().await, free_address());
+    let node = cluster.serve(1, &[("STINT_RESP__LISTEN", &address)]).await;
+    for namespace in [json!({ "name": "orders" }), json!({ "name": "invoices", "ordered": true })] {
+        assert_eq!(node.client().post("/api/v1/namespaces", &namespace).await.status, 201);
+    }
+    draw(&node.client(), 1).await;
+    cluster.take(1).kill().await;
+    let url = format!("redis://:{}@{address}", node.key);
+    let said = output_of(&format!("{venv}/bin/python"), &["-c", HIREDIS, &url]).await;
+    assert!(said.starts_with("raised:") && said.contains("unavailable"), "{said}");
 }
 
 #[tokio::test]
