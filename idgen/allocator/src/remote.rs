@@ -40,7 +40,7 @@ use super::codec::{decode_record, encode_record};
 use super::recent_entries::Progress;
 use super::rpc::{
     CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, GrantsRequest, Hello, LEADER, OriginRequest, RefusalKind,
-    Replacement, StatusExtras, TIMELINE, VOTERS, path,
+    Replacement, StatusExtras, TIMELINE, VOTERS, export, path,
 };
 use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
@@ -292,13 +292,20 @@ impl Allocator for RemoteAllocator {
         }
     }
 
+    async fn current_namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        match self.ask_if_known(path::CURRENT_NAMESPACE, encoded(name)).await? {
+            Some(report) => Ok(report),
+            None => namespace_in_status(self, name).await,
+        }
+    }
+
     async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
         // If the member is too old to know this call, the group can't have any patterns such as `tickets.*`.
         Ok(self.ask_if_known(path::PATTERN, encoded(name)).await?.flatten())
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {
-        decode_record(&self.ask(path::EXPORT, Bytes::new(), self.patience).await?).map_err(unreadable)
+        export::decode(&self.ask(path::EXPORT_WITH_NOTES, Bytes::new(), self.patience).await?).map_err(unreadable)
     }
 
     async fn still_running(&self, export: &GroupExport) -> Vec<String> {

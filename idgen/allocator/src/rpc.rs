@@ -3,6 +3,7 @@
 
 pub(crate) mod batch;
 mod caller;
+pub(crate) mod export;
 mod refusal;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,10 +45,13 @@ pub(crate) mod path {
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";
     pub(crate) const PATTERN: &str = "/allocator/pattern";
     pub(crate) const EXPORT: &str = "/allocator/export";
+    // Older members ignore the part after the `?`, and answer the plain call.
+    pub(crate) const CURRENT_NAMESPACE: &str = "/allocator/namespace?current";
+    pub(crate) const EXPORT_WITH_NOTES: &str = "/allocator/export?notes";
 
     /// Whether the call's request or answer can have megabytes, whatever its question is.
     pub(crate) fn may_be_large(path: &str) -> bool {
-        matches!(path, SNAPSHOT | STATUS | LEASES | GRANTS | AUDIT | EXPORT)
+        matches!(path, SNAPSHOT | STATUS | LEASES | GRANTS | AUDIT | EXPORT | EXPORT_WITH_NOTES)
     }
 
     /// Whether the call carries commands for the log.

@@ -1,5 +1,6 @@
 //! The allocators' group, as the rest of the node uses it.
 
+mod export;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,11 +11,12 @@ use futures_util::future::join_all;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, Export, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting,
-    Shape, State, WorkerPools,
+    AuditRecord, Command, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, Shape, State,
+    WorkerPools,
 };
 use stint_idgen::scramble::ScrambleKey;
 
+pub use self::export::{ExportNotes, GroupExport};
 use self::status::left;
 pub use self::status::{Activity, ClusterStatus, MemberStatus, NamespaceStatus, WindowStatus};
 
@@ -87,12 +89,22 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         self.status_with(listed).await
     }
 
-    /// One namespace, as known to the member that responds. `None` if there is no such namespace.
+    /// One namespace, as known to the member that responds. `None` if there is no such namespace, which only a leader
+    /// may say.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
         namespace_in_status(self, name).await
+    }
+
+    /// Like [`Self::namespace`], but with every change that was confirmed before this call. A change must begin with
+    /// this read if it may find that it has nothing to commit.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] unless a leader responds whom a majority still follows.
+    async fn current_namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        self.namespace(name).await
     }
 
     /// The pattern, such as `tickets.*`, that matches this name, as known to the member that responds, whether the
@@ -470,24 +482,5 @@ impl NamespaceReport {
             compact: state.is_compact(name),
             pattern: state.pattern_of(name).map(|pattern| pattern.prefix),
         })
-    }
-}
-
-/// The export of a group: everything that a new group needs to replace it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct GroupExport {
-    /// The identity of the exported group.
-    pub cluster_id: String,
-    /// The addresses of the exported group's members.
-    pub members: Vec<String>,
-    /// The exported group's settings, and the next free counter of each namespace.
-    pub state: Export,
-}
-
-impl GroupExport {
-    #[doc(hidden)]
-    pub const fn new(cluster_id: String, members: Vec<String>, state: Export) -> Self {
-        Self { cluster_id, members, state }
     }
 }

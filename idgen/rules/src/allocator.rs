@@ -26,9 +26,9 @@ pub use setting::Setting;
 pub use shape::{Period, PeriodUnit, Periodic, Shape};
 pub use stamp::{MAX_DRIFT, Stamper};
 pub use state::{
-    HOLDER_TTL, HolderStatus, MAX_ENDED_GRANTS, MAX_ENDED_PER_NAMESPACE, MAX_HOLDERS, MAX_IDS_AT_ONCE, MAX_LIVE_GRANTS,
-    MAX_MEMBERS, MAX_NAMESPACES, MAX_PATTERNS, MAX_POOLS, MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT,
-    MIN_WORKER_LEASE, NamespaceStatus, Pace, PatternStatus, PoolLease, PoolStatus, RecentGrants, State, WorkerPools,
-    WorkerStatus, WorkerTotals, forgotten_links, repaired_links,
+    Doubts, HOLDER_TTL, HolderStatus, MAX_ENDED_GRANTS, MAX_ENDED_PER_NAMESPACE, MAX_HOLDERS, MAX_IDS_AT_ONCE,
+    MAX_LIVE_GRANTS, MAX_MEMBERS, MAX_NAMESPACES, MAX_PATTERNS, MAX_POOLS, MAX_WORKER_HOLDERS, MAX_WORKER_LEASE,
+    MAX_WORKER_WAIT, MIN_WORKER_LEASE, NamespaceStatus, Pace, PatternStatus, PoolLease, PoolStatus, RecentGrants,
+    State, WorkerPools, WorkerStatus, WorkerTotals, forgotten_links, repaired_links,
 };
 pub use wire::DecodeError;

@@ -131,11 +131,11 @@ impl ManageNamespaces {
         change: NamespaceChange,
     ) -> Result<NamespaceReport, NamespaceError> {
         refuse_own(name)?;
-        let before = match self.get(by, name).await {
-            Err(NamespaceError::Source(IdError::Refused(Refusal::UnknownNamespace(_)))) if change.floor.is_some() => {
-                self.begin(by, name, change).await?
-            }
-            found => found?,
+        by.check(name)?;
+        let before = match self.allocator.current_namespace(name).await? {
+            Some(found) => found,
+            None if change.floor.is_some() => self.begin(by, name, change).await?,
+            None => return Err(IdError::Refused(Refusal::UnknownNamespace(name.clone())).into()),
         };
         // Check everything first, because raising `max` or the floor (the next ID to grant) can't be undone.
         if let Some(shape) = &before.shape {
@@ -187,9 +187,7 @@ impl ManageNamespaces {
         let beginning = submit(&*self.allocator, Command::BeginNamespace { name: name.clone() });
         let details = format!("`{name}`, with the settings of `{}*`", pattern.prefix);
         self.audit.record_for_allocators(by, "namespace.create", details, beginning).await?;
-        let lags =
-            || CoordinationError::Unavailable { source: "an allocator doesn't know the new namespace yet".into() };
-        Ok(self.allocator.namespace(name).await?.ok_or_else(lags)?)
+        Ok(self.allocator.current_namespace(name).await?.ok_or_else(unknown)?)
     }
 
     /// Like [`Self::update`], with an entry in the audit log for each setting. Both settings share one commit.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use stint_idgen::allocator::{Command, Creation, NamespaceName, PatternAction, PatternStatus, Refusal, Reply, Setting};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::coordination::{Allocator, Listed};
+use stint_model::ports::coordination::{Allocator, CoordinationError, Listed};
 use stint_model::ports::id_source::{IdError, submit};
 
 use crate::audit::AuditLog;
@@ -85,9 +85,7 @@ impl ManagePatterns {
         prefix: &NamespaceName,
         change: PatternChange,
     ) -> Result<PatternReport, NamespaceError> {
-        let found = self.list(by).await?.into_iter().find(|found| found.status.prefix == *prefix);
-        let PatternReport { status: mut pattern, compact } =
-            found.ok_or_else(|| IdError::Refused(Refusal::UnknownPattern(prefix.clone())))?;
+        let PatternReport { status: mut pattern, compact } = self.get(by, prefix).await?;
         let floors = self.own_floors(&pattern, &change).await?;
         let PatternChange { max_namespaces, floor, complete, .. } = change;
         let resume = change.resume && (floor.is_some() || floors.is_empty() && !complete);
@@ -118,6 +116,17 @@ impl ManagePatterns {
             (pattern, _) = self.apply(by, prefix, (name, id.to_string()), command(action)).await?;
         }
         Ok(PatternReport { status: pattern, compact })
+    }
+
+    async fn get(&self, by: &Permit<Administer>, prefix: &NamespaceName) -> Result<PatternReport, NamespaceError> {
+        if let Some(found) = self.list(by).await?.into_iter().find(|found| found.status.prefix == *prefix) {
+            return Ok(found);
+        }
+        // Any member gives the list, and may lag behind. But only a leader says that no pattern matches a name.
+        if self.allocator.pattern_of(prefix).await?.is_some_and(|found| found.prefix == *prefix) {
+            return Err(CoordinationError::unavailable("an allocator doesn't know the pattern yet").into());
+        }
+        Err(IdError::Refused(Refusal::UnknownPattern(prefix.clone())).into())
     }
 
     /// All patterns, sorted by prefix.

@@ -6,7 +6,7 @@ use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolLease, Pool
 use stint_idgen::snowflake::{Epoch, NotAWorkerRange, NotAnEpoch, WorkerRange};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::coordination::Allocator;
+use stint_model::ports::coordination::{Allocator, CoordinationError};
 use stint_model::ports::id_source::{IdError, submit};
 
 use super::audit::{AuditLog, ChangeError};
@@ -117,8 +117,12 @@ impl ManagePools {
     /// The pool with this name.
     pub async fn get(&self, sender: &Identity, name: &NamespaceName) -> Result<Pool, PoolError> {
         sender.check(name)?;
-        let found = self.list(sender).await?.into_iter().find(|pool| pool.status.name == *name);
-        Ok(found.ok_or_else(|| IdError::Refused(Refusal::UnknownPool(name.clone())))?)
+        if let Some(pool) = self.list(sender).await?.into_iter().find(|pool| pool.status.name == *name) {
+            return Ok(pool);
+        }
+        // Any member gives the list, and may lag behind. But only a leader says that a pool has no list of leases.
+        self.leases(sender, name).await?;
+        Err(IdError::from(CoordinationError::unavailable("an allocator doesn't know the pool yet")).into())
     }
 
     /// The pools that `sender` may use: `snowflake`, and then the others by name.

@@ -15,6 +15,7 @@ mod settings;
 mod sickness;
 mod story;
 mod tls;
+mod unconfirmed;
 mod windows;
 
 use std::collections::HashSet;

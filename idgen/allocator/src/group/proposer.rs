@@ -328,7 +328,7 @@ impl Proposer {
 
     /// Proves that no later leader had answered anybody when this call began: a majority of the voters answers new
     /// heartbeats in `term`. [`Self::leading`] can't prove that, because a leader learns late that it was replaced.
-    async fn confirm(&self, term: u64) -> Result<(), Failure> {
+    pub(super) async fn confirm(&self, term: u64) -> Result<(), Failure> {
         let mut membership = self.raft.server_metrics();
         let read = loop {
             drop(membership.borrow_and_update());

@@ -26,7 +26,8 @@ use crate::rpc::{LEADERLESS, RefusalKind, path};
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The calls that older members don't know. If a member answers 404, the caller uses a fallback instead of trying the
 /// next member.
-const NEWER_CALLS: [&str; 6] = [path::GRANTS, path::NAMESPACE, path::PATTERN, path::POOLS, path::REPLACE, path::TAKE];
+const NEWER_CALLS: [&str; 7] =
+    [path::GRANTS, path::NAMESPACE, path::CURRENT_NAMESPACE, path::PATTERN, path::POOLS, path::REPLACE, path::TAKE];
 
 /// If a member reports an unknown outcome after this time, the cause is a slow commit: a failover would be faster.
 const SLOW_COMMIT: Duration = Duration::from_secs(2);

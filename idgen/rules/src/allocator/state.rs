@@ -14,6 +14,7 @@
 mod activity;
 mod compact;
 mod creations;
+mod doubts;
 mod grants;
 mod holders;
 mod imports;
@@ -49,6 +50,7 @@ use skips::Restores;
 use workers::Workers;
 
 pub use activity::{HolderStatus, RecentGrants};
+pub use doubts::Doubts;
 pub use members::MAX_MEMBERS;
 pub use pace::{MAX_IDS_AT_ONCE, Pace};
 pub use patterns::{MAX_PATTERNS, PatternStatus};

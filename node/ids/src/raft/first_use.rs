@@ -18,8 +18,17 @@ pub(super) enum Found {
 impl Context {
     /// Looks a namespace up, or the pattern that would create it.
     pub(super) async fn find(&self, name: &NamespaceName) -> Result<Found, IdError> {
+        self.find_after(name, self.report(name).await?).await
+    }
+
+    /// Like [`Self::find`], but only a leader answers. A change needs this, because it may find nothing to commit.
+    pub(super) async fn find_current(&self, name: &NamespaceName) -> Result<Found, IdError> {
+        self.find_after(name, self.ask(self.allocator.current_namespace(name)).await?).await
+    }
+
+    async fn find_after(&self, name: &NamespaceName, report: Option<NamespaceReport>) -> Result<Found, IdError> {
         let found = |report| Found::Namespace(Box::new(report));
-        if let Some(report) = self.report(name).await? {
+        if let Some(report) = report {
             return Ok(found(report));
         }
         let pattern = self.pattern_of(name).await?;

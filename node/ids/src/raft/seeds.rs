@@ -29,7 +29,7 @@ impl RaftIds {
         if self.others.read().get(name).is_some_and(|pool| !pool.may_take_seed()) {
             return Ok(());
         }
-        let found = self.context.find(name).await?;
+        let found = self.context.find_current(name).await?;
         let (spec, floor, is_paused) = match found {
             Found::Namespace(ref report) if takes_seed(report) => {
                 (report.status.spec, report.status.floor, report.paused)

@@ -54,7 +54,7 @@ impl ManagePatterns {
         change: &PatternChange,
         unlisted: Unlisted,
     ) -> Result<Tenants, NamespaceError> {
-        let listed = try_join_all(change.highest_ids.keys().map(|name| self.allocator.namespace(name))).await?;
+        let listed = try_join_all(change.highest_ids.keys().map(|name| self.allocator.current_namespace(name))).await?;
         let mut reports: Vec<_> = listed.into_iter().flatten().collect();
         if unlisted != Unlisted::StayPaused {
             let (status, condition) = self.allocator.status_with(&Listed::Refusing).await?;

@@ -13,14 +13,14 @@ use crate::support::{
 
 /// Three members, each with its own faults.
 pub(super) async fn start() -> Cluster {
-    start_on("127.0.0.1").await
+    start_on(3, "127.0.0.1").await
 }
 
-/// The same, with members that call each other by this name.
-async fn start_on(host: &str) -> Cluster {
-    let mut cluster = Cluster::of(3);
+/// The same, with `size` members that call each other by the name `host`.
+pub(super) async fn start_on(size: u64, host: &str) -> Cluster {
+    let mut cluster = Cluster::of(size);
     let peers = cluster.peers().replace("127.0.0.1", host);
-    for member in 1..=3 {
+    for member in 1..=size {
         let usual = cluster.environment.clone();
         cluster.environment.extend(faults_of(&cluster, member).await);
         cluster.start(member, &["--bootstrap", "--peers", &peers]).await;
@@ -189,7 +189,7 @@ async fn slow_lookups_of_names_keep_nobody_from_the_allocators_postgres_or_redis
 
 #[tokio::test]
 async fn while_lookups_fail_the_members_find_each_other_after_a_network_pause() {
-    let cluster = start_on("localhost").await;
+    let cluster = start_on(3, "localhost").await;
     cluster.wait_for_verdict("healthy: ").await;
     set_fault(&cluster, &[1, 2, 3], NAMES_FAIL, true);
     set_cut(&cluster, &[1, 2, 3], &[1, 2, 3], true);

@@ -1,10 +1,10 @@
-//! A commit causes no call of its own, so followers learn of it later. No query misses it because of that.
+//! Followers learn of a commit after its caller. No query shows more than is committed, and no export loses a change.
 
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
 use openraft::async_runtime::WatchReceiver;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternAction, Reply, Stamped, State};
 use stint_testbed::{eventually, wait_for};
 use tokio::time::timeout;
 
@@ -13,12 +13,13 @@ use crate::group::Group;
 use crate::ports::coordination::Allocator;
 use crate::testing::{ORDERS, create_links, grant, granted, links};
 
-/// Turns heartbeats on or off. Elections too, because the followers would otherwise replace a silent leader.
+/// Turns heartbeats and the notices of commits on or off. Elections too, because the followers would otherwise replace a silent leader.
 fn set_timers(cluster: &TestCluster, are_on: bool) {
     for node in cluster.nodes() {
         let config = node.group().raft().runtime_config();
         config.elect(are_on);
         config.heartbeat(are_on);
+        node.group().peers().lose_notices(!are_on);
     }
 }
 
@@ -38,7 +39,7 @@ async fn commit_without_heartbeats(
     let mut attempt = 0;
     // On a busy machine, an attempt can fail: a leader refuses commands if its last heartbeats are too old, and a
     // heartbeat that was already due can announce the commit.
-    wait_for("a commit that no append of its own announces", async || {
+    wait_for("a commit that nothing announces", async || {
         set_timers(cluster, false);
         attempt += 1;
         let Ok(reply) = leader.submit(command(attempt)).await else {
@@ -73,11 +74,40 @@ async fn start() -> (TestCluster, u64) {
 }
 
 #[tokio::test]
-async fn a_follower_gets_one_append_for_a_commit_and_applies_it_after_a_heartbeat() {
+async fn followers_learn_of_a_commit_without_a_heartbeat_and_remember_it_after_a_restart() {
+    let (mut cluster, leader) = start().await;
+    let mut request = 0;
+    let end = wait_for("a commit without heartbeats", async || {
+        set_timers(&cluster, false);
+        let leader = cluster.node(leader).group();
+        leader.peers().lose_notices(false);
+        request += 1;
+        let reply = leader.submit(grant(1, request)).await;
+        leader.raft().runtime_config().heartbeat(reply.is_err());
+        Some(granted(reply.ok()?).range.end())
+    })
+    .await;
+    let all_know = || cluster.nodes().all(|node| node.group().floor(&links()) == Some(end));
+    eventually("all members apply the grant", || async { all_know() }).await;
+
+    // Nothing else is written after the commit, so only the upkeep stores its index.
+    let _ = timeout(Duration::from_millis(2_500), std::future::pending::<()>()).await;
+    for member in 1..=3 {
+        cluster.stop_node(member).await;
+    }
+    let follower = leader % 3 + 1;
+    cluster.start_node(follower, false);
+    let floor = || cluster.node(follower).try_group()?.floor(&links());
+    eventually("the member knows of the commit", || async { floor() == Some(end) }).await;
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_follower_that_has_missed_the_notice_applies_a_commit_after_a_heartbeat() {
     let (cluster, leader) = start().await;
     let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
     let follower = cluster.node(follower).group();
-    assert!(follower.floor(&links()) < Some(end), "a second append has announced the commit");
+    assert!(follower.floor(&links()) < Some(end), "the notice has arrived");
     cluster.node(leader).group().raft().runtime_config().heartbeat(true);
     eventually("the follower applies", || async { follower.floor(&links()) >= Some(end) }).await;
     set_timers(&cluster, true);
@@ -113,7 +143,7 @@ async fn every_member_knows_a_fresh_id_and_one_that_is_left_alone_still_traces_i
 }
 
 #[tokio::test]
-async fn an_export_has_a_grant_that_the_leader_confirmed_just_before_it_was_lost() {
+async fn an_export_during_an_election_covers_a_grant_that_the_leader_confirmed_just_before_it_was_lost() {
     let (cluster, leader) = start().await;
     let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
     cluster.silence_node(leader);
@@ -123,8 +153,11 @@ async fn an_export_has_a_grant_that_the_leader_confirmed_just_before_it_was_lost
         let _ = timeout(Duration::from_millis(400), std::future::pending::<()>()).await;
         set_timers(&cluster, true);
     });
-    let export = serde_json::to_value(export.unwrap().state).unwrap();
-    assert_eq!(export["namespaces"][0]["floor"], end, "{export}");
+    let (export, mut imported) = (export.unwrap().state, State::default());
+    for command in export.import_commands() {
+        imported.apply(&Stamped { at_ms: export.time_ms(), command });
+    }
+    assert!(imported.floor(&links()) >= Some(end), "{export:?}");
     cluster.stop().await;
 }
 
@@ -147,35 +180,45 @@ async fn a_follower_never_says_that_a_namespace_a_pattern_or_a_pool_does_not_exi
 }
 
 #[tokio::test]
-async fn each_query_to_the_last_member_shows_a_grant_that_it_has_stored_but_not_applied() {
+async fn a_leader_that_was_just_cut_off_denies_no_name_and_gives_no_current_namespace() {
+    let (cluster, leader) = start().await;
+    let holder = cluster.holder_through(leader);
+    assert!(holder.current_namespace(&links()).await.unwrap().is_some());
+    cluster.silence_node(leader);
+    let name = "orders".parse().unwrap();
+    let links = links();
+    let answers = tokio::join!(holder.namespace(&name), holder.pattern_of(&name), holder.current_namespace(&links));
+    assert!(matches!(answers, (Err(_), Err(_), Err(_))), "{answers:?}");
+    assert!(holder.namespace(&links).await.unwrap().is_some());
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn no_query_to_the_last_member_shows_a_grant_that_may_not_be_committed() {
     let (cluster, leader) = start().await;
     let (end, follower) = grant_without_heartbeats(&cluster, leader).await;
     cluster.silence_node(follower);
 
     let holder = cluster.holder_through(follower);
     let name = links();
-    let (export, origin, grants, report, status) = tokio::join!(
-        holder.export(),
-        holder.find_origin(&name, end - 1),
-        holder.latest_grants(&name, 1, false),
-        holder.namespace(&name),
-        holder.status(),
-    );
-    assert!(matches!(origin, Ok(Some(IdOrigin::Granted(_)))), "{origin:?}");
-    assert_eq!(grants.unwrap().unwrap()[0].range.end(), end);
-    assert_eq!([report.unwrap().unwrap().status.floor, status.unwrap().namespaces[0].floor], [end; 2]);
-    let export = export.unwrap().state;
+    let (export, origin, report, status) =
+        tokio::join!(holder.export(), holder.find_origin(&name, end - 1), holder.namespace(&name), holder.status());
+    assert!(!matches!(origin.unwrap(), Some(IdOrigin::Granted(_))));
+    let floor = cluster.node(follower).group().floor(&name).unwrap();
+    assert!(floor < end);
+    assert_eq!([report.unwrap().unwrap().status.floor, status.unwrap().namespaces[0].floor], [floor; 2]);
     let applied_ms = cluster.node(follower).group().state().read(|replica| replica.state.clock_ms());
-    assert_eq!(export.time_ms(), applied_ms, "the follower can't know that the grant was committed");
-    let export = serde_json::to_value(export).unwrap();
-    assert_eq!(export["namespaces"][0]["floor"], end, "{export}");
+    assert_eq!(export.unwrap().state.time_ms(), applied_ms, "an import skips the IDs since then");
     set_timers(&cluster, true);
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn a_namespace_that_may_not_be_committed_is_listed_but_no_node_gets_its_settings() {
+async fn the_export_of_the_last_member_pauses_the_pattern_of_a_tenant_that_may_be_committed() {
     let (cluster, leader) = start().await;
+    let action = PatternAction::Create { spec: ORDERS, ordered: false, max_namespaces: 99 };
+    let prefix: NamespaceName = "orders-".parse().unwrap();
+    cluster.holder().submit(Command::Pattern { prefix, action }).await.unwrap();
     let name = |attempt| format!("orders-{attempt}").parse::<NamespaceName>().unwrap();
     let create = |attempt| Command::CreateNamespace { name: name(attempt), spec: ORDERS };
     let (reply, follower, attempt) = commit_without_heartbeats(&cluster, leader, create).await;
@@ -184,9 +227,12 @@ async fn a_namespace_that_may_not_be_committed_is_listed_but_no_node_gets_its_se
 
     let holder = cluster.holder_through(follower);
     let name = name(attempt);
-    let (status, report) = tokio::join!(holder.status(), holder.namespace(&name));
-    assert!(status.unwrap().namespaces.iter().any(|namespace| namespace.name == name));
+    let (status, report, export) = tokio::join!(holder.status(), holder.namespace(&name), holder.export());
+    assert!(status.unwrap().namespaces.iter().all(|namespace| namespace.name != name));
     assert!(report.is_err(), "{report:?}");
+    let doubts = export.unwrap().notes.doubts;
+    assert!(doubts.paused.contains("orders-*"), "{doubts:?}");
+    assert!(doubts.left_out.contains(&format!("the namespace {name}")), "{doubts:?}");
     set_timers(&cluster, true);
     cluster.stop().await;
 }

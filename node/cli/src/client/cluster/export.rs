@@ -4,6 +4,7 @@
 //! (the point where a namespace's unused IDs begin) has changed, because that could repeat IDs. The file has the
 //! encryption keys of scrambled namespaces, so only its owner can read it.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write as _};
 use std::path::Path;
@@ -11,6 +12,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use stint_idgen::allocator::Doubts;
 use stint_model::ports::coordination::{Allocator, GroupExport, Listed};
 use stint_model::ports::id_source::submit;
 
@@ -57,6 +59,7 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
         written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
     }
     console.note(format_args!("exported {}", describe(&export)?));
+    note_doubts(&export.notes.doubts, console);
     // A member that is left alone can lack entries that the others have committed without it.
     if allocators.status_with(&Listed::Nothing).await.is_ok_and(|(status, _)| !status.is_from_leader()) {
         console.note(
@@ -83,10 +86,28 @@ pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Cons
     }
     console.note(format_args!("imported {}; never start that group again", describe(&export)?));
     let (_, condition) = allocators.status_and_condition().await?;
-    if let Some(paused) = layout::paused(&condition.paused.iter().map(ToString::to_string).collect::<Vec<_>>()) {
+    let patterns = condition.patterns.iter().filter(|it| it.paused).map(|it| format!("{}*", it.prefix));
+    let paused: Vec<_> = patterns.chain(condition.paused.iter().map(ToString::to_string)).collect();
+    if let Some(paused) = layout::paused(&paused) {
         console.note(paused);
     }
     Ok(())
+}
+
+fn note_doubts(Doubts { paused, left_out, .. }: &Doubts, console: &mut Console<'_>) {
+    let list = |texts: &BTreeSet<String>| printable(&Vec::from_iter(texts.iter().cloned()).join(", "));
+    if !paused.is_empty() {
+        console.note(format_args!(
+            "paused in the export, because the member doesn't know whether a change was confirmed: {}",
+            list(paused)
+        ));
+    }
+    if !left_out.is_empty() {
+        console.note(format_args!(
+            "left out of the export, although it may have been confirmed: {}; repeat that after the import",
+            list(left_out)
+        ));
+    }
 }
 
 fn allocators(access: &GroupAccess) -> anyhow::Result<&dyn Allocator> {

@@ -1,0 +1,22 @@
+//! The answer to [`super::path::EXPORT_WITH_NOTES`]: a line of JSON with the notes, followed by the export's record.
+
+use bytes::Bytes;
+
+use crate::codec::{CodecError, decode_record, encode_record};
+use crate::ports::coordination::GroupExport;
+
+pub(crate) fn encode(export: &GroupExport) -> Bytes {
+    let mut answer = serde_json::to_vec(&export.notes).expect("a value in memory always has a JSON form");
+    answer.push(b'\n');
+    answer.extend(encode_record(export));
+    answer.into()
+}
+
+/// An older member sends only the record, which begins with its version byte and so is no JSON.
+pub(crate) fn decode(answer: &[u8]) -> Result<GroupExport, CodecError> {
+    let line = answer.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+    let Ok(notes) = serde_json::from_slice(line) else { return decode_record(answer) };
+    let mut export: GroupExport = decode_record(&answer[line.len()..])?;
+    export.notes = notes;
+    Ok(export)
+}

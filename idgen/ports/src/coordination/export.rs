@@ -1,0 +1,34 @@
+//! The export of a group, and what the exporting member says about it.
+
+use serde::{Deserialize, Serialize};
+use stint_idgen::allocator::{Doubts, Export};
+
+/// The export of a group: everything that a new group needs to replace it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GroupExport {
+    /// The identity of the exported group.
+    pub cluster_id: String,
+    /// The addresses of the exported group's members.
+    pub members: Vec<String>,
+    /// The exported group's settings, and the next free counter of each namespace.
+    pub state: Export,
+    /// An import needs none of this, so it isn't encoded with the export.
+    #[serde(skip)]
+    pub notes: ExportNotes,
+}
+
+/// What the exporting member says about an export. Empty if it runs an older version.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ExportNotes {
+    /// What the member has paused or left out, because it doesn't know whether a change was confirmed.
+    pub doubts: Doubts,
+}
+
+impl GroupExport {
+    #[doc(hidden)]
+    pub fn new(cluster_id: String, members: Vec<String>, state: Export) -> Self {
+        Self { cluster_id, members, state, notes: ExportNotes::default() }
+    }
+}
