@@ -13,12 +13,13 @@ use stint_allocator::group::GroupOptions;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::server::RpcServer;
-use stint_model::ports::coordination::{Allocator, Listed};
+use stint_model::ports::coordination::Allocator;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::SimClock;
 use crate::disk::Platter;
 use crate::history::{Event, History, Observation};
+use crate::kinds;
 use crate::network::{SimDialer, SimListener};
 use crate::plan::Plan;
 use crate::random::{Random, SeededEntropy};
@@ -173,11 +174,12 @@ impl AllocatorHost {
         let member = self.seat.lock().member.upgrade()?;
         let group = member.group()?;
         let status = group.status().now_or_never()?.ok()?;
-        // The invariants are about applied entries. Without a leader, the status also shows stored ones.
-        let (clock_ms, namespaces, state) = group.state().read(|replica| {
+        let (clock_ms, state) = group.state().read(|replica| {
             let bytes = with_state.then(|| replica.state.encode());
-            (replica.state.clock_ms(), Listed::All.among(&replica.state), bytes.as_deref().map(hash))
+            (replica.state.clock_ms(), bytes.as_deref().map(hash))
         });
+        let pattern = group.state().read(|replica| replica.state.pattern_of(&kinds::name(kinds::SEEDED)));
+        let scrambled = status.namespaces.iter().find(|it| it.name.as_str() == kinds::SCRAMBLED);
         Some(Observation {
             node_id: status.node_id,
             term: status.term,
@@ -186,7 +188,9 @@ impl AllocatorHost {
             leads: group.leading().is_some(),
             applied: status.last_applied_index?,
             clock_ms,
-            namespaces: namespaces.into_iter().map(|it| (it.name, it.floor, it.totals)).collect(),
+            seeded_from: pattern.map_or(0, |pattern| pattern.floor),
+            settings: scrambled.map_or([0; 2], |it| [it.spec.quota.unwrap_or(0), it.spec.max_block]),
+            namespaces: status.namespaces.into_iter().map(|it| (it.name, it.floor, it.totals)).collect(),
             state,
             audit_violations: status.audit_violations,
         })

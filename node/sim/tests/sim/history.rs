@@ -36,6 +36,8 @@ pub(crate) enum Event {
     RaisesSetting { field: usize },
     /// The allocators have confirmed that change. The namespace then had this quota and block size.
     SettingRaised { field: usize, values: [u64; 2] },
+    /// A node has confirmed a seed: the namespace, which nobody uses, continues above it.
+    Seeded { namespace: NamespaceName, seed: u64 },
     /// A node issued IDs.
     Drew { process: u64, namespace: NamespaceName, range: IdRange },
     /// A node issued Snowflake IDs. `lease` is the lease of the last one.
@@ -65,6 +67,10 @@ pub(crate) struct Observation {
     pub(crate) applied: u64,
     pub(crate) clock_ms: u64,
     pub(crate) namespaces: Vec<(NamespaceName, u64, NamespaceTotals)>,
+    /// The quota and the block size that the operator raises.
+    pub(crate) settings: [u64; 2],
+    /// Where the namespaces begin that seeds create.
+    pub(crate) seeded_from: u64,
     /// A hash of the encoded state; `None` if it wasn't encoded, which is expensive.
     pub(crate) state: Option<u64>,
     /// How many contradictions the member's own audit has found.

@@ -124,6 +124,7 @@ impl HolderHost {
             () = self.draw(process, &ids, random.fork()) => {}
             () = self.draw_kinds(process, &ids, random.fork()) => {}
             () = self.draw_ordered(process, &ids, random.fork()) => {}
+            () = self.seed(&ids, random.fork()) => {}
             () = self.make(process, &snowflakes, random.fork()) => {}
         }
         tasks.end().await;
@@ -210,6 +211,24 @@ impl HolderHost {
                 }
             };
             join_all(kinds::ORDERED.into_iter().take(if random.chance(50) { 1 } else { 2 }).map(draw)).await;
+        }
+    }
+
+    /// Seeds one new namespace after the other, and repeats each seed until it is confirmed; never returns.
+    async fn seed(&self, ids: &RaftIds, mut random: Random) {
+        // These runs check other things, and some of them are long.
+        if self.plan.has_rival_leaders || self.plan.sickness.is_some() || self.plan.relapse.is_some() {
+            std::future::pending::<()>().await;
+        }
+        loop {
+            let namespace = kinds::name(&format!("{}{}", kinds::SEEDED, random.next()));
+            let seed = kinds::TENANT_IDS.start + random.between(1..=1_000);
+            self.pause(&mut random).await;
+            while ids.seed(&namespace, seed, u64::MAX).await.is_err() {
+                self.pause(&mut random).await;
+            }
+            self.history.record(&Event::Seeded { namespace: namespace.clone(), seed });
+            sleep(random.ms(300..=1_500)).await;
         }
     }
 

@@ -1,6 +1,7 @@
 //! What must hold in every run, in one file each. The invariants receive every event as it happens.
 
 mod accounting;
+mod confirmed_changes_stay;
 mod floor_monotonic;
 mod ids_in_order;
 mod kinds_keep_their_form;
@@ -49,6 +50,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(worker_windows_disjoint::WorkerWindowsDisjoint::default()),
         Box::new(floor_monotonic::FloorMonotonic::default()),
         Box::new(settings_stay::SettingsStay::default()),
+        Box::new(confirmed_changes_stay::ConfirmedChangesStay::default()),
         Box::new(accounting::Accounting::default()),
         Box::new(one_leader_per_term::OneLeaderPerTerm::default()),
         Box::new(one_volume_per_number::OneVolumePerNumber::default()),
