@@ -1,6 +1,7 @@
 //! The `stint` program: parses the arguments, loads the configuration, runs the command and returns its exit code.
 
 mod allocator;
+mod cluster;
 mod demo;
 mod doctor;
 
@@ -16,19 +17,18 @@ use anyhow::Context as _;
 use stint_api::http;
 pub use stint_api::http::Manual;
 use stint_cli::args::{
-    AllocatorArgs, ClientArgs, ClusterCommand, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand,
-    MoveArgs, ServeArgs, Target,
+    AllocatorArgs, ClientArgs, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand, MoveArgs,
+    ServeArgs, Target,
 };
 use stint_cli::client::{
-    Connection, Console, GroupAccess, run_cluster, run_domains, run_healthcheck, run_ids, run_keys, run_links,
-    run_namespaces, run_patterns, run_pools,
+    Connection, Console, run_domains, run_healthcheck, run_ids, run_keys, run_links, run_namespaces, run_patterns,
+    run_pools,
 };
 use stint_config::{
     ClientEnvironment, ConfigError, Disk, EXIT_USAGE, Flag, Inputs, Loaded, Role, WebUrl, client_environment, load,
     unicode_variables,
 };
 use stint_model::ports::clock::SystemClock;
-use stint_model::ports::coordination::Availability as _;
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::release;
 use stint_service::keys_file::KeysFile;
@@ -37,8 +37,7 @@ use stint_telemetry::log::{self, print_error};
 use stint_telemetry::traces::Traces;
 
 use crate::app::{
-    DevNode, MigrateReport, Move, Runtime, WrongSetting, allocators_client, check_start, migrate_database, start_dev,
-    start_serve,
+    DevNode, MigrateReport, Move, Runtime, WrongSetting, check_start, migrate_database, start_dev, start_serve,
 };
 
 /// Runs the program with the arguments and environment of this process.
@@ -114,7 +113,7 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         Command::Pools(command) => run_client_command(config, &command.output().client, async |connection| {
             run_pools(&command, connection, &mut console()).await
         }),
-        Command::Cluster(command) => cluster(config, &command),
+        Command::Cluster(command) => cluster::run(config, &command),
     }
 }
 
@@ -151,54 +150,6 @@ fn run_client_command(
         }),
         Err(code) => Ok(code),
     }
-}
-
-/// Runs `stint cluster …`. It talks to the named server. If none is named and allocators are configured, it asks them
-/// directly.
-fn cluster(file: Option<&Path>, command: &ClusterCommand) -> anyhow::Result<ExitCode> {
-    let group = command.group();
-    let ask_server = async |connection: &Connection| {
-        run_cluster(command, &GroupAccess::Server(connection.clone()), &mut console()).await
-    };
-    let environment = match environment() {
-        Ok(environment) => environment,
-        Err(code) => return Ok(code),
-    };
-    // `export` and `import` talk directly to the allocators, so they ignore STINT_SERVER.
-    let is_direct = matches!(command, ClusterCommand::Export(_) | ClusterCommand::Import(_));
-    let environment = if is_direct { ClientEnvironment::default() } else { environment };
-    if let Some(target) = group.named_server(&environment) {
-        return run_with_target(file, target, ask_server);
-    }
-    let loaded = match configuration(file, Role::Serve, &group.flags()) {
-        Ok(loaded) => loaded,
-        Err(code) => return Ok(code),
-    };
-    // Nodes run `stint cluster record` before each start, and must also start while the allocators are down.
-    if let (ClusterCommand::Record(_), Some(id)) = (command, &loaded.config.cluster.id) {
-        print_error(&format!("group {id} is recorded already (cluster.id)"));
-        return Ok(ExitCode::SUCCESS);
-    }
-    if loaded.config.cluster.allocators.is_empty() {
-        return run_with_target(file, group.client.target(&environment), ask_server);
-    }
-    if let Err(problems) = loaded.check_allocators_client() {
-        return Ok(report_problems(&problems));
-    }
-    tokio_runtime()?.block_on(async {
-        let allocators = allocators_client(&loaded.config.cluster)?;
-        let outcome = run_cluster(command, &GroupAccess::Allocators(allocators.clone()), &mut console()).await;
-        if outcome.is_err()
-            && !allocators.was_reached()
-            && let Some(mismatch) = allocators.find_tls_mismatch().await
-        {
-            anyhow::bail!(
-                "no allocator answered: {mismatch}; check STINT_CLUSTER__TLS__CERT, STINT_CLUSTER__TLS__KEY and \
-                 STINT_CLUSTER__TLS__CA"
-            );
-        }
-        outcome
-    })
 }
 
 /// Runs a client command with a server. For a data directory, it starts a node in this process, which listens on a

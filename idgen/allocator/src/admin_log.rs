@@ -106,13 +106,14 @@ pub(crate) fn is_administrative(command: &Command) -> bool {
         | Command::Create { .. }
         | Command::Pattern { .. }
         | Command::Repair
+        | Command::Recover(_)
         | Command::Pause { .. }
         | Command::Resume { .. }
         | Command::RaiseLimit { .. }
         | Command::ResetTime
         | Command::Import(_)
         | Command::MoveEpoch { .. }
-        | Command::Pool { action: PoolAction::Create(_) | PoolAction::Resize(_), .. } => true,
+        | Command::Pool { action: PoolAction::Create(_) | PoolAction::Resize(_) | PoolAction::Resume, .. } => true,
         _ => false,
     }
 }

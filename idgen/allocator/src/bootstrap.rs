@@ -2,7 +2,7 @@
 //!
 //! A node can't tell its first start from a start after its volume was lost, and `--bootstrap` often stays in its
 //! command line. So it asks all its peers, and founds a cluster only if each of them is empty as well and was told to
-//! found the same one. The founders are identified by the *incarnations* of their data directories, which are random. A
+//! found the same one. `stint cluster init` has the same conditions. The founders are identified by the *incarnations* of their data directories, which are random. A
 //! directory that replaces a lost one has another incarnation, so it can't take a founder's place.
 //!
 //! **Invariant: a majority never forgets its data because a data directory was lost.**
@@ -25,6 +25,24 @@ pub(super) enum Decision {
     Found(Cluster),
     /// Stop with an error that an operator must fix.
     Refuse(String),
+}
+
+/// Decides whether to found a cluster at `stint cluster init`, to which the peers that wait for it agree too.
+pub(super) fn decide_at_init(
+    me: &Identity,
+    peers: &BTreeMap<NodeId, String>,
+    mut answers: BTreeMap<NodeId, Result<Hello, CallError>>,
+) -> Decision {
+    for (node_id, hello) in answers.iter_mut().filter_map(|(node_id, answer)| Some((node_id, answer.as_mut().ok()?))) {
+        hello.bootstrapping = hello.bootstrapping.take().or(hello.awaiting_init.take());
+        if hello.bootstrapping.is_none() && hello.cluster_id.is_none() {
+            return Decision::Refuse(format!(
+                "node {node_id} at {} waits to be added to a group: it needs --peers with its own number, and no cluster.id",
+                peers[node_id]
+            ));
+        }
+    }
+    decide(me, peers, &answers)
 }
 
 /// Decides from the answers of all peers except this node.

@@ -1,20 +1,20 @@
 //! One allocator, from its start with an empty directory until it stops: its identity, the calls it accepts, and when
 //! it is ready.
 
+mod founding;
+
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use http::HeaderMap;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
 use stint_idgen::allocator::ENTRY_VERSION;
-use tokio::sync::{SetOnce, mpsc, oneshot};
-use tokio::time::{Instant, sleep};
+use tokio::sync::{SetOnce, mpsc};
 
-use super::bootstrap::{Decision, decide};
+use self::founding::{Done, Request};
 use super::disk::{Cluster, Identity};
 use super::group::{Group, GroupOptions, OpenError, OtherHistory, Storage};
 use super::network::Peers;
@@ -25,22 +25,12 @@ use super::types::{NodeId, TypeConfig};
 use crate::log_store::LogStore;
 use crate::ports::coordination::Availability;
 
-/// How often the peers are asked while the cluster is being founded.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// How often a waiting node logs what it is waiting for.
-const LOG_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Where an operator learns how to found a new group that repeats no ID.
-const AFTER_A_LOSS: &str =
-    "follow \"When a majority is lost\" in docs/running/allocator.md, or IDs will be issued twice";
-
 /// The options of an allocator.
 #[derive(Clone, Debug)]
 pub struct MemberOptions {
-    /// The members that found the cluster, including this one, with their addresses; empty if this node is to be added
-    /// later.
+    /// The members that found the cluster, with their addresses. A node that isn't among them waits to be added.
     pub peers: BTreeMap<NodeId, String>,
-    /// Whether an empty node may found the cluster with its peers.
+    /// Whether an empty node founds the cluster with its peers, without `stint cluster init`.
     pub bootstrap: bool,
     /// The cluster's secret.
     pub secret: Option<ClusterSecret>,
@@ -70,12 +60,9 @@ pub struct AllocatorMember {
     identity: Identity,
     options: MemberOptions,
     group: SetOnce<Arc<Group>>,
-    joins: mpsc::Sender<Join>,
+    requests: mpsc::Sender<(Request, Done)>,
     waiting_for: Mutex<String>,
 }
-
-/// A leader's request that this empty node should join its cluster.
-type Join = (Cluster, oneshot::Sender<Result<(), Refusal>>);
 
 /// The task that runs an allocator: [`MemberTask::run`].
 #[derive(Debug)]
@@ -84,7 +71,7 @@ pub struct MemberTask<L> {
     storage: Storage<L>,
     dialer: Arc<dyn Dial>,
     connections: Connections,
-    joins: mpsc::Receiver<Join>,
+    requests: mpsc::Receiver<(Request, Done)>,
 }
 
 impl AllocatorMember {
@@ -95,15 +82,15 @@ impl AllocatorMember {
         connections: Connections,
         options: MemberOptions,
     ) -> (Arc<Self>, MemberTask<L>) {
-        let (sender, joins) = mpsc::channel(1);
+        let (sender, requests) = mpsc::channel(1);
         let member = Arc::new(Self {
             identity: storage.identity.clone(),
             options,
             group: SetOnce::new(),
-            joins: sender,
+            requests: sender,
             waiting_for: Mutex::new("starting".to_owned()),
         });
-        (Arc::clone(&member), MemberTask { member, storage, dialer, connections, joins })
+        (Arc::clone(&member), MemberTask { member, storage, dialer, connections, requests })
     }
 
     /// The identity of the data at the time when the node was started.
@@ -137,6 +124,12 @@ impl AllocatorMember {
             cluster_id: cluster.map(|cluster| cluster.id.to_string()),
             founders: cluster.and_then(|cluster| cluster.founders.clone()),
             bootstrapping,
+            awaiting_init: if cluster.is_none() && self.awaits_init() {
+                Some(self.options.peers.clone())
+            } else {
+                None
+            },
+            may_found_again: self.may_found_again(),
             has_pools: true,
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             label: self.group().and_then(|group| group.label()),
@@ -158,6 +151,10 @@ impl AllocatorMember {
                 .zip(theirs)
                 .is_some_and(|(group, theirs)| group.state().recent_entries().contradicts(theirs)),
         }
+    }
+
+    const fn may_found_again(&self) -> bool {
+        self.options.bootstrap && self.options.cluster_id.is_none()
     }
 
     /// Checks by its headers whether a call is allowed.
@@ -219,11 +216,7 @@ impl AllocatorMember {
         if let Some(expected) = self.options.cluster_id.as_ref().filter(|expected| *expected != cluster_id) {
             return refuse(format!("node {node_id} is configured for cluster {expected} (cluster.id)"));
         }
-        let cluster = Cluster { id: cluster_id.into(), founders: None };
-        let (done, outcome) = oneshot::channel();
-        let stopping = || Refusal::new(RefusalKind::Unavailable, format!("node {node_id} is stopping"));
-        self.joins.send((cluster, done)).await.map_err(|_| stopping())?;
-        outcome.await.unwrap_or_else(|_| Err(stopping()))
+        self.request(Request::Join(Cluster { id: cluster_id.into(), founders: None })).await
     }
 
     fn wait_for(&self, what: String) {
@@ -259,16 +252,14 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
     pub async fn run(mut self) -> Result<std::convert::Infallible, MemberFailure> {
         let mut joined = None;
         if self.storage.identity.cluster.is_none() {
-            let cluster = if self.member.options.bootstrap {
-                self.found().await?
-            } else {
-                let (cluster, done) = self.wait_to_be_added().await;
-                joined = Some(done);
-                cluster
-            };
+            let (cluster, done) = self.find_cluster().await?;
+            joined = done;
             self.storage.disk.join_cluster(cluster.clone()).await.map_err(OpenError::Write)?;
             self.storage.identity.cluster = Some(cluster);
         }
+        // Requests that arrived in the meantime fail, and are repeated.
+        self.requests.close();
+        while self.requests.try_recv().is_ok() {}
         let cluster = self.storage.identity.cluster.clone().expect("it was joined above");
         let options = &self.member.options;
         if let Some(expected) = options.cluster_id.as_ref().filter(|expected| ***expected != *cluster.id) {
@@ -285,9 +276,10 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
             group => Arc::new(group?),
         };
         tracing::info!(node_id = self.member.identity.node_id, cluster = %cluster.id, "started as a cluster member");
+        group.note_bootstrap_flag(self.member.may_found_again());
         let _ = self.member.group.set(Arc::clone(&group));
         if let Some(done) = joined {
-            // If the leader has given up, it will ask again.
+            // If the caller has given up, it will ask again.
             let _ = done.send(Ok(()));
         }
         let chores = async {
@@ -316,58 +308,6 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
             cluster_id: cluster.map(|cluster| Arc::clone(&cluster.id)),
             member: Some(Incarnation { node_id: *node_id, incarnation: incarnation.clone() }),
         }
-    }
-
-    /// Asks the peers until the cluster can be founded.
-    async fn found(&self) -> Result<Cluster, MemberFailure> {
-        let (me, options) = (&self.member.identity, &self.member.options);
-        let peers = Peers::new(Arc::clone(&self.dialer), self.connections.clone(), self.caller(None));
-        let mut logged: Option<Instant> = None;
-        loop {
-            let others = options.peers.iter().filter(|(node_id, _)| **node_id != me.node_id);
-            let asked = others.map(|(&node_id, address)| {
-                let peers = peers.clone();
-                async move { (node_id, peers.hello(address).await) }
-            });
-            let answers: BTreeMap<_, _> = join_all(asked).await.into_iter().collect();
-            match decide(me, &options.peers, &answers) {
-                Decision::Found(cluster) => {
-                    let other = options.cluster_id.as_ref().filter(|expected| ***expected != *cluster.id);
-                    return other.map_or(Ok(cluster), |expected| {
-                        Err(MemberFailure::Refused(format!(
-                            "this node and its peers are empty, but cluster {expected} (cluster.id) was founded before: \
-                             check that their volumes are mounted; if they are lost, {AFTER_A_LOSS}"
-                        )))
-                    });
-                }
-                Decision::Refuse(why) => return Err(MemberFailure::Refused(why)),
-                Decision::Wait(why) => {
-                    self.member.wait_for(why.clone());
-                    if logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
-                        tracing::info!(waiting_for = %why, "founding the cluster");
-                        logged = Some(Instant::now());
-                    }
-                }
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    async fn wait_to_be_added(&mut self) -> Join {
-        let node_id = self.member.identity.node_id;
-        let empty = format!("this node is empty: run `stint cluster add {node_id}=HOST:PORT` to add it to a cluster");
-        let why = match &self.member.options.cluster_id {
-            None => empty,
-            Some(id) => format!(
-                "{empty}; cluster {id} (cluster.id) was founded before: if this node has lost its volume, give it a new \
-                 number first; if most members have lost theirs, {AFTER_A_LOSS}"
-            ),
-        };
-        // Whoever has read the line must get the same reason from `/readyz`.
-        self.member.wait_for(why.clone());
-        tracing::warn!("{why}");
-        // `self.member` owns the channel's sender, so the channel can't close while this task runs.
-        self.joins.recv().await.expect("the sender is held by the member")
     }
 }
 

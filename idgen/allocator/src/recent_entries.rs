@@ -8,7 +8,9 @@
 //! The positions are kept only in memory. After a restart, a member collects them again while it applies the entries
 //! that follow its snapshot.
 
+use std::cmp::Ordering;
 use std::collections::VecDeque;
+use std::fmt::Write as _;
 
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
@@ -36,16 +38,25 @@ pub(crate) struct Position {
 /// How far a leader has come. Nodes send it back, so that the leader notices a rollback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Progress {
+    /// [`State::generation`]. It comes first in the order, because a recovery can follow a rollback to a lower index.
+    /// Older versions send none, nor the fields after `from_memory`.
+    pub(crate) generation: Option<u64>,
     /// The last applied entry.
     pub(crate) position: Position,
     /// How many commands the leader has answered from its windows in this term. They leave no trace in the log.
     pub(crate) from_memory: u64,
+    /// How often the floors have changed below which nodes must drop their IDs.
+    pub(crate) revocations: u64,
 }
 
 /// The positions of the last applied entries, the oldest first. Their indexes have a gap where the member has installed
 /// a snapshot from the leader.
 #[derive(Debug, Default)]
-pub(crate) struct RecentEntries(VecDeque<Position>);
+pub(crate) struct RecentEntries {
+    positions: VecDeque<Position>,
+    /// The progress after the last entry, as far as the log shows it.
+    progress: Option<Progress>,
+}
 
 impl Position {
     pub(crate) fn after(id: LogId, state: &State) -> Self {
@@ -60,47 +71,70 @@ impl Position {
 }
 
 impl Progress {
-    /// The progress in the headers of a call or an answer. Older versions neither send nor read its last number.
+    /// The progress in the headers of a call or an answer.
     pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Self> {
         let mut numbers = headers.get(POSITION)?.to_str().ok()?.split('-').map(|number| number.parse().ok());
         let mut next = || numbers.next()?;
         let position =
             Position { index: next()?, term: next()?, clock_ms: next()?, last_grant: next()?, restored_at_ms: next()? };
-        Some(Self { position, from_memory: next().unwrap_or(0) })
+        Some(Self { position, from_memory: next().unwrap_or(0), generation: next(), revocations: next().unwrap_or(0) })
     }
 
     /// Adds the progress to the headers, if it is known.
     pub(crate) fn put_into(progress: Option<Self>, headers: &mut HeaderMap) {
-        if let Some(Self { position, from_memory }) = progress {
+        if let Some(Self { generation, position, from_memory, revocations }) = progress {
             let Position { index, term, clock_ms, last_grant, restored_at_ms } = position;
-            let text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}-{from_memory}");
+            let mut text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}-{from_memory}");
+            if let Some(generation) = generation {
+                let _ = write!(text, "-{generation}-{revocations}");
+            }
             headers.insert(POSITION, text.try_into().expect("digits and hyphens fit into a header"));
+        }
+    }
+
+    /// Which of the two has the later recovery. If an older version has passed one of them on, the clocks must tell.
+    pub(crate) fn compare_recoveries(&self, other: &Self) -> Ordering {
+        match (self.generation, other.generation) {
+            (Some(own), Some(others)) => own.cmp(&others),
+            _ => self.position.restored_at_ms.cmp(&other.position.restored_at_ms),
         }
     }
 }
 
 impl RecentEntries {
-    pub(crate) fn push(&mut self, position: Position) {
-        if self.0.len() == KEPT {
-            self.0.pop_front();
+    /// Remembers an entry. `state` is the state after it.
+    pub(crate) fn note(&mut self, id: LogId, state: &State) {
+        let position = Position::after(id, state);
+        let revocations = state.revoked_floors().changes;
+        self.progress = Some(Progress { generation: Some(state.generation()), position, from_memory: 0, revocations });
+        self.push(position);
+    }
+
+    pub(crate) const fn progress(&self) -> Option<Progress> {
+        self.progress
+    }
+
+    fn push(&mut self, position: Position) {
+        if self.positions.len() == KEPT {
+            self.positions.pop_front();
         }
-        self.0.push_back(position);
+        self.positions.push_back(position);
     }
 
     /// Whether this member remembers a different entry at the index of `other`.
     pub(crate) fn contradicts(&self, other: Position) -> bool {
-        self.0.binary_search_by_key(&other.index, |own| own.index).is_ok_and(|at| self.0[at] != other)
+        self.positions.binary_search_by_key(&other.index, |own| own.index).is_ok_and(|at| self.positions[at] != other)
     }
 
     pub(crate) fn last(&self) -> Option<Position> {
-        self.0.back().copied()
+        self.positions.back().copied()
     }
 
     /// Detects a rollback. If the log is known to lack the entry that a node has `seen`, returns when the loss began:
     /// the timestamp of the last entry that can precede `seen`, or 0 if that entry is forgotten.
     pub(crate) fn lacks_since_ms(&self, seen: Position) -> Option<u64> {
-        let at = self.0.partition_point(|applied| applied.index < seen.index);
-        if let Some(applied) = self.0.get(at) {
+        let at = self.positions.partition_point(|applied| applied.index < seen.index);
+        if let Some(applied) = self.positions.get(at) {
             // `applied` is the first remembered entry at or after the index of `seen`. If it comes after, the log had
             // an entry at that index, but this member can't compare it: it is too old, or was part of a snapshot. That
             // is normal for a node that was cut off for a while, so it counts as no loss and causes no skip. The price
@@ -114,7 +148,7 @@ impl RecentEntries {
         // The log ends before `seen`, or has another entry in its place. The entries just before that place may have
         // been written after the rollback, and counting from them would make the loss seem shorter than it is. Their
         // timestamps give them away: if the clocks are right, they are later than that of `seen`.
-        let last_before_loss = self.0.range(..at).rev().find(|applied| applied.clock_ms <= seen.clock_ms);
+        let last_before_loss = self.positions.range(..at).rev().find(|applied| applied.clock_ms <= seen.clock_ms);
         Some(last_before_loss.map_or(0, |applied| applied.clock_ms))
     }
 }

@@ -13,6 +13,8 @@ mod attempts;
 mod batches;
 mod endpoints;
 mod error;
+mod founding;
+mod seen;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -26,7 +28,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stint_idgen::allocator::{
-    Command, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, WorkerPools,
+    Command, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, RevokedFloors, Setting, WorkerPools,
 };
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
@@ -34,13 +36,14 @@ use tokio::time::{Instant, sleep};
 use self::attempts::{ATTEMPT_TIMEOUT, Retry};
 use self::endpoints::Endpoints;
 use self::error::{NoAnswer, RemoteError};
+use self::seen::Seen;
 use super::audit;
 use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
 use super::recent_entries::Progress;
 use super::rpc::{
-    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, GrantsRequest, Hello, LEADER, OriginRequest, RefusalKind,
-    Replacement, StatusExtras, TIMELINE, VOTERS, export, path,
+    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, GrantsRequest, LEADER, OriginRequest, RefusalKind, Replacement,
+    StatusExtras, TIMELINE, VOTERS, export, path,
 };
 use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
@@ -48,6 +51,7 @@ use crate::ports::coordination::{
     MemberChange, MemberError, NamespaceReport, namespace_in_status,
 };
 use crate::ports::error_chain::Chain;
+use crate::write_probe::NO_CHANGE;
 
 /// How long to look for a member that answers a question about the group's state.
 const STATUS_PATIENCE: Duration = Duration::from_millis(1_500);
@@ -80,8 +84,7 @@ pub struct RemoteOptions {
 #[derive(Debug)]
 pub struct RemoteAllocator {
     endpoints: Mutex<Endpoints>,
-    /// The progress that a leader has last reported. It is sent with calls, so that the group can detect a rollback.
-    seen: Mutex<Option<Progress>>,
+    seen: Seen,
     secret: Option<ClusterSecret>,
     cluster_id: OnceLock<Arc<str>>,
     /// The highest Postgres timeline (failover epoch) that any allocator has reported.
@@ -109,7 +112,7 @@ impl RemoteAllocator {
         }
         Self {
             endpoints: Mutex::new(Endpoints::new(&options.addresses, Arc::clone(dialer), connections.clone())),
-            seen: Mutex::new(None),
+            seen: Seen::default(),
             secret: options.secret,
             cluster_id,
             timeline: AtomicU64::new(0),
@@ -213,13 +216,8 @@ impl RemoteAllocator {
         if let Some(timeline) = header(TIMELINE).and_then(|timeline| timeline.parse().ok()) {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
         }
-        if let progress @ Some(_) = Progress::of_headers(answer.headers()) {
-            // The leader has checked the progress that this call has `sent`, so its answer replaces that even if it is
-            // lower: the leader has then handled the rollback. Always keeping the higher one would report the same lost
-            // entry again and again. But if another answer has arrived meanwhile, the two may have overtaken each
-            // other, and the higher one stays until a leader has checked it.
-            let mut seen = self.seen.lock();
-            *seen = if *seen == sent { progress } else { progress.max(*seen) };
+        if let Some(progress) = Progress::of_headers(answer.headers()) {
+            self.seen.note(sent, progress);
         }
         let mut endpoints = self.endpoints.lock();
         if let Some(voters) = header(VOTERS) {
@@ -241,7 +239,24 @@ impl Allocator for RemoteAllocator {
         self.timeline.load(Ordering::Relaxed)
     }
 
+    fn recoveries(&self) -> u64 {
+        self.seen.recoveries()
+    }
+
+    fn revocations(&self) -> u64 {
+        self.seen.progress().map_or(0, |progress| progress.revocations)
+    }
+
+    async fn revoked_floors(&self) -> Result<RevokedFloors, CoordinationError> {
+        Ok(self.ask_if_known(path::FLOORS, Bytes::new()).await?.unwrap_or_default())
+    }
+
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
+        // A retry can return a block from before a recovery. If that answer had the first progress that this client
+        // sees, the recovery wouldn't count as a new one, and the block would be used.
+        if matches!(command, Command::Grant { .. } | Command::GrantScrambled { .. }) && self.seen.progress().is_none() {
+            self.submit(NO_CHANGE).await?;
+        }
         let answer = self.ask_with(Retry::of(&command), path::SUBMIT, command.encode().into(), self.patience).await?;
         Reply::decode(&answer).map_err(unreadable)
     }
@@ -309,20 +324,11 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn still_running(&self, export: &GroupExport) -> Vec<String> {
-        let asked = export.members.iter().map(|address| async move {
-            let channel = self.endpoints.lock().channel(address);
-            let headers = Caller { secret: self.secret.clone(), ..Caller::default() }.headers(None);
-            channel.prepare().await;
-            let runs =
-                match channel.call(path::HELLO, headers, Bytes::new(), self.round_trip.scale(STATUS_PATIENCE)).await {
-                    Ok(answer) => serde_json::from_slice::<Hello>(answer.body())
-                        .is_ok_and(|hello| hello.cluster_id.as_ref() == Some(&export.cluster_id)),
-                    // An allocator with another secret doesn't say which group it belongs to.
-                    Err(error) => error.refusal().is_some(),
-                };
-            if runs { Some(address.clone()) } else { None }
-        });
-        join_all(asked).await.into_iter().flatten().collect()
+        self.running_members(export).await
+    }
+
+    async fn init(&self) -> Result<(String, bool), MemberError> {
+        self.found_group().await
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {

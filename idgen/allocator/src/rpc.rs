@@ -31,6 +31,7 @@ pub(crate) mod path {
     pub(crate) const TRANSFER: &str = "/raft/transfer";
     pub(crate) const HELLO: &str = "/member/hello";
     pub(crate) const JOIN: &str = "/member/join";
+    pub(crate) const INIT: &str = "/member/init";
     pub(crate) const SUBMIT: &str = "/allocator/submit";
     pub(crate) const TAKE: &str = "/allocator/take";
     pub(crate) const REPLACE: &str = "/allocator/replace";
@@ -45,6 +46,7 @@ pub(crate) mod path {
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";
     pub(crate) const PATTERN: &str = "/allocator/pattern";
     pub(crate) const EXPORT: &str = "/allocator/export";
+    pub(crate) const FLOORS: &str = "/allocator/floors";
     // Older members ignore the part after the `?`, and answer the plain call.
     pub(crate) const CURRENT_NAMESPACE: &str = "/allocator/namespace?current";
     pub(crate) const EXPORT_WITH_NOTES: &str = "/allocator/export?notes";
@@ -78,6 +80,11 @@ pub(crate) struct Hello {
     pub(crate) founders: Option<BTreeMap<NodeId, Member>>,
     /// The peers with which the node was told to found a cluster, if it was.
     pub(crate) bootstrapping: Option<BTreeMap<NodeId, String>>,
+    /// The peers with which the node will found a cluster at `stint cluster init`, if it waits for that.
+    pub(crate) awaiting_init: Option<BTreeMap<NodeId, String>>,
+    /// Whether it has a bootstrap flag and no `cluster.id`.
+    #[serde(default)]
+    pub(crate) may_found_again: bool,
     /// Whether the node's version can read the commands for pools of worker IDs.
     #[serde(default)]
     pub(crate) has_pools: bool,

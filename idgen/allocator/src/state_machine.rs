@@ -13,6 +13,7 @@ mod tests;
 use std::fmt::Debug;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt};
@@ -22,7 +23,7 @@ use parking_lot::{Mutex, MutexGuard};
 use stint_idgen::allocator::State;
 
 use super::audit::AuditLog;
-use super::recent_entries::{Position, RecentEntries};
+use super::recent_entries::RecentEntries;
 use super::types::{Applied, Entry, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The handle of a running member.
@@ -46,6 +47,8 @@ pub struct StateMachine {
     replica: Arc<Mutex<Replica>>,
     audit: Arc<AuditLog>,
     recent_entries: Arc<Mutex<RecentEntries>>,
+    /// A copy of [`State::generation`] that needs no lock.
+    generation: Arc<AtomicU64>,
     snapshots: Arc<dyn SnapshotStore>,
 }
 
@@ -81,7 +84,13 @@ impl StateMachine {
             None => Replica::default(),
         };
         let audit = Arc::new(AuditLog::resume(&replica.state));
-        let machine = Self { replica: Arc::new(Mutex::new(replica)), audit, recent_entries: Arc::default(), snapshots };
+        let machine = Self {
+            replica: Arc::new(Mutex::new(replica)),
+            audit,
+            recent_entries: Arc::default(),
+            generation: Arc::default(),
+            snapshots,
+        };
         machine.remember_last_entry();
         Ok(machine)
     }
@@ -91,10 +100,17 @@ impl StateMachine {
         self.recent_entries.lock()
     }
 
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
+    }
+
     fn remember_last_entry(&self) {
-        if let Some(position) = self.read(|replica| Some(Position::after(replica.last_applied?, &replica.state))) {
-            self.recent_entries().push(position);
-        }
+        self.read(|replica| {
+            self.generation.store(replica.state.generation(), Ordering::Release);
+            if let Some(id) = replica.last_applied {
+                self.recent_entries().note(id, &replica.state);
+            }
+        });
     }
 
     /// The audit of the entries that this member has applied.

@@ -1,5 +1,6 @@
 //! The allocators' group, as the rest of the node uses it.
 
+mod errors;
 mod export;
 mod status;
 
@@ -11,11 +12,12 @@ use futures_util::future::join_all;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, GrantRecord, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, Setting, Shape, State,
-    WorkerPools,
+    AuditRecord, Command, GrantRecord, IdOrigin, NamespaceName, NoticedRollback, PatternStatus, PoolLease, Reply,
+    RevokedFloors, Setting, Shape, State, WorkerPools,
 };
 use stint_idgen::scramble::ScrambleKey;
 
+pub use self::errors::{CoordinationError, MemberError, NoAllocators};
 pub use self::export::{ExportNotes, GroupExport};
 use self::status::left;
 pub use self::status::{Activity, ClusterStatus, MemberStatus, NamespaceStatus, WindowStatus};
@@ -34,6 +36,25 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// known.
     fn known_timeline(&self) -> u64 {
         0
+    }
+
+    /// A number that changes when this client learns that the group has recovered from a loss. A block that was
+    /// requested before that may have been granted twice. This is cheap enough to be read for each ID.
+    fn recoveries(&self) -> u64 {
+        0
+    }
+
+    /// [`RevokedFloors::changes`], as of the last response from the leader.
+    fn revocations(&self) -> u64 {
+        0
+    }
+
+    /// The floors below which nodes must drop their IDs, as known to the member that responds.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn revoked_floors(&self) -> Result<RevokedFloors, CoordinationError> {
+        Ok(RevokedFloors::default())
     }
 
     /// Replicates and applies a command. `Ok` means that it was committed, even if the reply is [`Reply::Refused`]. The
@@ -180,6 +201,15 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// # Errors
     /// [`MemberError`]
     async fn change_members(&self, change: MemberChange) -> Result<(), MemberError>;
+
+    /// Founds a group of empty members that wait for this, unless they have one. Returns the group's identity, and
+    /// whether it is new.
+    ///
+    /// # Errors
+    /// [`MemberError`], if a member is missing, or belongs to another group.
+    async fn init(&self) -> Result<(String, bool), MemberError> {
+        Err(MemberError::Refused("this allocator can't found a group".to_owned()))
+    }
 }
 
 /// Selects the namespaces that a status report describes.
@@ -287,63 +317,6 @@ pub enum MemberChange {
     },
 }
 
-/// Why the members were not changed.
-#[derive(Debug, thiserror::Error)]
-pub enum MemberError {
-    /// The group refuses this change. The text says why, and what to do.
-    #[error("{0}")]
-    Refused(String),
-    /// The group didn't respond. Check its status before you try again.
-    #[error(transparent)]
-    Coordination(#[from] CoordinationError),
-}
-
-/// Why there is no reply to a command.
-#[derive(Debug, thiserror::Error)]
-pub enum CoordinationError {
-    /// There is no majority or no leader. The command was not added to the log.
-    #[error("the allocator is not available")]
-    Unavailable {
-        /// The error of the Raft library.
-        #[source]
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
-    /// The command may or may not have been committed.
-    #[error("it is not known whether the allocator committed the command")]
-    OutcomeUnknown {
-        /// The error of the Raft library.
-        #[source]
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("no allocators are configured (cluster.allocators)")]
-#[doc(hidden)]
-pub struct NoAllocators;
-
-impl CoordinationError {
-    /// Whether the client has no address of an allocator. That is a setting, and not an outage.
-    pub fn is_unconfigured(&self) -> bool {
-        matches!(self, Self::Unavailable { source } if source.source().is_some_and(<dyn std::error::Error>::is::<NoAllocators>))
-    }
-
-    /// This error again and again, for all that waited for the same call.
-    #[doc(hidden)]
-    pub fn repeated(self) -> impl Iterator<Item = Self> {
-        let is_unknown = matches!(self, Self::OutcomeUnknown { .. });
-        let (Self::Unavailable { source } | Self::OutcomeUnknown { source }) = self;
-        std::iter::repeat(Arc::<dyn std::error::Error + Send + Sync>::from(source)).map(move |source| {
-            if is_unknown { Self::OutcomeUnknown { source: Box::new(source) } } else { Self::unavailable(source) }
-        })
-    }
-
-    #[doc(hidden)]
-    pub fn unavailable(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        Self::Unavailable { source: why.into() }
-    }
-}
-
 /// Details beyond [`ClusterStatus`], as one member knows them: the members' health, and which namespaces are paused or
 /// of a special kind. It is empty if a member with an older version responds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -408,6 +381,16 @@ pub struct Condition {
     /// The members whose processes keep waiting for CPU time, usually because of a CPU limit.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lacking_cpu_time: BTreeSet<u64>,
+    /// The members that would found a second group if all volumes were lost: they have a bootstrap flag, and no
+    /// `cluster.id`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub may_found_again: BTreeSet<u64>,
+    /// The identity of the group whose export this group has imported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub predecessor: Option<String>,
+    /// The rollback that a witness has revealed in the last day, if there was one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub noticed_rollback: Option<NoticedRollback>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
     #[serde(skip)]
     pub commit_error: Option<String>,
@@ -424,6 +407,19 @@ impl Condition {
 
     /// Clocks that differ by more than this many milliseconds are wrong. The alerts have the same limit.
     pub const CLOCK_TOLERANCE_MS: u64 = stint_idgen::allocator::MAX_DRIFT.as_secs() * 1_000;
+
+    /// Adds the patterns of `state`, and what it knows of these namespaces.
+    #[doc(hidden)]
+    pub fn describe(&mut self, state: &State, namespaces: &[NamespaceStatus]) {
+        self.patterns = state.patterns().collect();
+        self.compact_patterns.clone_from(state.compact_patterns());
+        self.predecessor = state.predecessor().map(|cluster_id| format!("{cluster_id:032x}"));
+        for NamespaceStatus { name, .. } in namespaces {
+            self.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
+            self.compact.extend(state.is_compact(name).then(|| name.clone()));
+            self.paused.extend(state.is_paused(name).then(|| name.clone()));
+        }
+    }
 
     /// Adds to a namespace's status whether it is paused, its kind of IDs, and the pattern that its name matches. The
     /// scramble key is left out.

@@ -84,6 +84,11 @@ impl Pool {
         self.blocks.view().remaining()
     }
 
+    /// The next ID that no thread has claimed.
+    pub fn peek(&self) -> Option<u64> {
+        self.blocks.view().peek()
+    }
+
     /// The number of IDs that threads have claimed since the pool was created. Discarded IDs don't count.
     pub fn claimed(&self) -> u64 {
         self.blocks.view().claimed()

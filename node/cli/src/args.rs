@@ -24,7 +24,7 @@ pub use allocator::AllocatorArgs;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, RotateKeyArgs, Target};
-pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RemoveArgs, StatusArgs, TransferArgs};
+pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RecoverArgs, RemoveArgs, StatusArgs, TransferArgs};
 pub use dev::DevArgs;
 pub use doctor::DoctorArgs;
 pub use domains::{AddHostArgs, CheckHostArgs, DomainArgs, DomainsCommand, ListDomainsArgs, RemoveDomainArgs};

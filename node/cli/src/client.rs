@@ -242,6 +242,14 @@ pub async fn run_cluster(
     finish(cluster::run(command, access, console).await)
 }
 
+/// Runs `stint cluster import --dry-run`, which needs no group.
+///
+/// # Errors
+/// Why a group would refuse the export. With its causes, it is a single line.
+pub fn run_import_rehearsal(file: &Path, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
+    finish(cluster::rehearse_import(file, console))
+}
+
 /// A closed pipe is not an error, as in `stint keys list | head`.
 fn finish(result: anyhow::Result<()>) -> anyhow::Result<ExitCode> {
     let is_broken_pipe = |cause: &(dyn std::error::Error + 'static)| {

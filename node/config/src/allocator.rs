@@ -34,7 +34,7 @@ impl Loaded {
                 format_args!("is missing: --bootstrap needs a list of all first members, such as {example}"),
             ));
         }
-        problems.extend(self.peer_problems());
+        problems.extend(self.peer_problems(bootstrap));
         problems.extend(self.shared_ports(Role::Allocator));
         let lacks_secret = cluster.secret.is_none() && !is_on_one_machine(cluster);
         if lacks_secret {
@@ -87,7 +87,7 @@ impl Loaded {
         warnings
     }
 
-    fn peer_problems(&self) -> Vec<String> {
+    fn peer_problems(&self, bootstrap: bool) -> Vec<String> {
         let cluster = &self.config.cluster;
         let mut problems = Vec::new();
         for (index, peer) in cluster.peers.iter().enumerate() {
@@ -104,7 +104,8 @@ impl Loaded {
                 problems.push(self.problem("cluster.peers", message));
             }
         }
-        if !cluster.peers.is_empty() && cluster.own_peer().is_none() {
+        // Without a bootstrap flag, a node that isn't among the peers waits to be added.
+        if bootstrap && !cluster.peers.is_empty() && cluster.own_peer().is_none() {
             let known: Vec<_> = cluster.peers.iter().map(|peer| peer.node_id.to_string()).collect();
             let message = format!(
                 "must contain this node, {} (`cluster.node_id`, --node-id), but contains only {}",

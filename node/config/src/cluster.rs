@@ -20,7 +20,7 @@ pub struct ClusterConfig {
     /// The address on which this allocator listens.
     #[serde(with = "text::one")]
     pub listen: ListenAddress,
-    /// The initial members of the Raft group, for `--bootstrap`.
+    /// The initial members of the Raft group, for `stint cluster init`.
     #[serde(with = "text::list")]
     pub peers: Vec<Peer>,
     /// Whether this allocator also answers requests for IDs, as a node with `ids.only` does.

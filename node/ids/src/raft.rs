@@ -11,9 +11,12 @@
 //!
 //! The namespace `links` has a buffer from the start. Each of its blocks is recorded in the database before any of its
 //! IDs is issued.
+//!
+//! After a recovery of the allocators or a raised floor, pools are dropped and start again (`drops`).
 
 mod cached_status;
 mod direct;
+mod drops;
 mod first_use;
 mod holder;
 mod ordered;
@@ -22,16 +25,17 @@ mod seeds;
 #[cfg(test)]
 pub(super) mod tests;
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use drops::LinkKeys;
 use first_use::Found;
 use holder::Holder;
 use ordered::OrderedIds;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use pool::NamespacePool;
 use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::scramble::ScrambleKey;
@@ -81,11 +85,13 @@ struct Context {
 }
 
 /// IDs of all namespaces, from the allocators.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct RaftIds {
     context: Arc<Context>,
-    links: Option<Arc<IdBuffer>>,
-    others: RwLock<HashMap<NamespaceName, Arc<NamespacePool>>>,
+    links: Option<Arc<Mutex<LinkKeys>>>,
+    others: Arc<RwLock<HashMap<NamespaceName, Arc<NamespacePool>>>>,
+    /// The namespaces whose pools were dropped, and are to start again without a request.
+    dropped: Arc<Mutex<BTreeSet<NamespaceName>>>,
 }
 
 impl RaftIds {
@@ -112,13 +118,16 @@ impl RaftIds {
             spawn,
             breaker: Breaker::default(),
         });
-        let links = if context.fence.is_some() {
-            let holder = Holder::new(NamespaceName::links(), None, None, false, Arc::clone(&context));
-            Some(start_buffer(NamespaceName::links(), holder, &context))
-        } else {
-            None
-        };
-        Self { context, links, others: RwLock::default() }
+        let links = if context.fence.is_some() { Some(Arc::new(Mutex::new(LinkKeys::start(&context)))) } else { None };
+        let ids = Self { context, links, others: Arc::default(), dropped: Arc::default() };
+        let (followed, stop) = (ids.clone(), ids.context.spawn.stopping());
+        let following = async move { stop.run_until_cancelled(followed.follow_allocators()).await.unwrap_or(()) };
+        ids.context.spawn.spawn("id drops", Box::pin(following));
+        ids
+    }
+
+    fn links(&self) -> Option<Arc<IdBuffer>> {
+        Some(Arc::clone(self.links.as_ref()?.lock().current(&self.context)))
     }
 
     /// Whether IDs of at least one namespace can be drawn without the allocators. Exhausted namespaces don't count: no
@@ -127,8 +136,9 @@ impl RaftIds {
     /// # Errors
     /// Why not: no IDs were drawn yet, or no namespace has reserved IDs left.
     pub fn readiness(&self) -> Result<(), String> {
+        let links = self.links();
         let others = self.others.read();
-        let buffers = || self.links.iter().chain(others.values().filter_map(|pool| pool.buffer()));
+        let buffers = || links.iter().chain(others.values().filter_map(|pool| pool.buffer()));
         if buffers().next().is_none() {
             return Err("no IDs are reserved yet".to_owned());
         }
@@ -153,25 +163,23 @@ impl RaftIds {
 
     /// This node's state for a namespace. The first use looks the namespace up, or creates it from its pattern.
     async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
-        if let Some(pool) = self.others.read().get(namespace) {
-            return Ok(Arc::clone(pool));
+        let known = self.others.read().get(namespace).cloned();
+        match known {
+            Some(pool) if pool.is_outdated() => self.drop_pool(namespace, &pool),
+            Some(pool) => return Ok(pool),
+            None => {}
         }
         let report = Box::pin(self.context.find_or_begin(namespace)).await?;
         self.start_pool(report)
     }
 
-    /// Evicts the cached pool if `error` says that the allocators lost the namespace in a restore from backup, and
-    /// returns a retryable error instead. The retry then looks the namespace up again, or creates it from its pattern.
+    /// Drops the pool if `error` says that the allocators lost the namespace in a restore from backup, and returns a
+    /// retryable error instead. The retry then looks the namespace up again, or creates it from its pattern.
     fn drop_if_lost(&self, namespace: &NamespaceName, pool: &Arc<NamespacePool>, error: IdError) -> IdError {
         if !matches!(&error, IdError::Refused(refusal) if is_lost(refusal)) {
             return error;
         }
-        // Several requests can fail on the same pool, and the retry of the first may already have started a new one.
-        // Evicting by name alone would remove that healthy pool.
-        let mut others = self.others.write();
-        if others.get(namespace).is_some_and(|current| Arc::ptr_eq(current, pool)) {
-            others.remove(namespace);
-        }
+        self.drop_pool(namespace, pool);
         CoordinationError::Unavailable { source: Box::new(error) }.into()
     }
 
@@ -251,8 +259,13 @@ impl IdReadiness for RaftIds {
 #[async_trait]
 impl KeySource for RaftIds {
     async fn next_key(&self) -> Result<Key, IdError> {
-        let links = self.links.as_ref().ok_or(IdError::Exhausted)?;
-        let counter = links.draw(1, Pool::next).await?;
+        let counter = loop {
+            let links = self.links().ok_or(IdError::Exhausted)?;
+            let drawn = links.draw(1, Pool::next).await;
+            if self.links().is_some_and(|current| Arc::ptr_eq(&current, &links)) {
+                break drawn?;
+            }
+        };
         self.context.metrics.issued_to_links.increment(1);
         Lane::Raft.key(counter).ok_or(IdError::Exhausted)
     }
@@ -261,24 +274,35 @@ impl KeySource for RaftIds {
 #[async_trait]
 impl NamespaceSource for RaftIds {
     async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError> {
-        let pool = self.pool(namespace).await?;
-        let runs = pool.draw(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
-        pool.count_issued(count);
-        Ok(runs)
+        loop {
+            let pool = self.pool(namespace).await?;
+            let drawn = pool.draw(count).await;
+            // The answer that has brought the block can also be the first to tell of a recovery.
+            if !pool.is_outdated() {
+                let runs = drawn.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+                pool.count_issued(count);
+                return Ok(runs);
+            }
+        }
     }
 
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
-        let pool = self.pool(namespace).await?;
-        let run = pool.draw_consecutive(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
-        if run.is_some() {
-            pool.count_issued(count);
+        loop {
+            let pool = self.pool(namespace).await?;
+            let drawn = pool.draw_consecutive(count).await;
+            if !pool.is_outdated() {
+                let run = drawn.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+                if run.is_some() {
+                    pool.count_issued(count);
+                }
+                return Ok(run);
+            }
         }
-        Ok(run)
     }
 
     fn issue_reserved(&self, namespace: &NamespaceName, ids: &mut [u64]) -> Option<()> {
         let others = self.others.read();
-        let pool = others.get(namespace)?;
+        let pool = others.get(namespace).filter(|pool| !pool.is_outdated())?;
         pool.draw_reserved(ids)?;
         pool.count_issued(ids.len() as u64);
         Some(())
@@ -325,6 +349,10 @@ impl NamespaceSource for RaftIds {
             *key = Some(ScrambleKey::from_bytes(random_128(&*self.context.entropy)));
         }
         self.context.submit_namespace(creation.request(never_existed)).await
+    }
+
+    fn drop_below(&self, name: &NamespaceName, floor: u64) {
+        self.drop_pool_below(name, floor);
     }
 
     fn reopen(&self, name: &NamespaceName) {

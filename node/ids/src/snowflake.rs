@@ -12,7 +12,7 @@ mod leased_generator;
 pub(super) mod tests;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -79,6 +79,8 @@ struct Shared {
     /// Lets requests for IDs fail immediately while no worker ID can be leased.
     breaker: Breaker,
     had_lease: AtomicBool,
+    /// [`Allocator::recoveries`] when the lease was last requested or renewed.
+    recoveries: AtomicU64,
 }
 
 /// The current lease, if there is one.
@@ -144,6 +146,7 @@ impl SnowflakeIds {
             wake,
             breaker,
             had_lease: AtomicBool::new(false),
+            recoveries: AtomicU64::new(0),
         });
         spawn.spawn("worker lease", Box::pin(lease::run(Arc::clone(&shared), spawn.stopping())));
         Self { shared, namespace: NamespaceName::snowflake() }
@@ -202,6 +205,12 @@ impl Shared {
         self.changes.send_replace(());
     }
 
+    /// Whether the allocators have recovered from a loss since they last confirmed the lease. They may have lost it, and
+    /// leased its worker ID again, so it isn't used until a renewal succeeds.
+    fn is_lease_in_doubt(&self) -> bool {
+        self.recoveries.load(Ordering::Acquire) != self.allocator.recoveries()
+    }
+
     /// Generates IDs until `drawn` has `count` of them, or no more can be generated for now.
     fn take(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Unavailability> {
         while drawn.len() < count {
@@ -210,6 +219,9 @@ impl Shared {
                 LeaseState::Held(leased) => leased,
                 LeaseState::Missing(unavailability) => return Err(unavailability.clone()),
             };
+            if self.is_lease_in_doubt() {
+                return Err(self.record_unavailability(NotMade::Unavailable(SnowflakeError::LeaseOver)));
+            }
             let offset = if purpose == Purpose::Links { 0 } else { leased.epoch().offset() };
             for _ in 0..CHUNK.min(count - drawn.len()) {
                 match leased.make(&*self.clock, &*self.generators) {

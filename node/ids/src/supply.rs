@@ -35,6 +35,7 @@ use stint_telemetry::metrics::IdMetrics;
 pub(super) use timeline_watch::TimelineWatch;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use waiting::WaitingDraws;
 
 use super::breaker::Breaker;
@@ -140,6 +141,9 @@ pub(super) struct IdBuffer {
     throttled: AtomicU64,
     /// Lets requests for IDs fail immediately while no block arrives.
     breaker: Breaker,
+    /// Ends the refill task, when the node stops or the buffer is abandoned.
+    stop: CancellationToken,
+    is_abandoned: AtomicBool,
 }
 
 /// How many blocks have arrived, and why the source has stopped granting blocks, if it has.
@@ -196,9 +200,11 @@ impl IdBuffer {
             is_source_empty: AtomicBool::new(false),
             throttled: AtomicU64::new(0),
             breaker: Breaker::default(),
+            stop: spawn.stopping().child_token(),
+            is_abandoned: AtomicBool::new(false),
         });
-        let task = Refill::new(Arc::clone(&buffer), filler, source, timeline_watch, clock, spawn.stopping());
-        spawn.spawn("id refill", Box::pin(task.run()));
+        let task = Refill::new(Arc::clone(&buffer), filler, source, timeline_watch, clock, buffer.stop.clone());
+        spawn.spawn_until("id refill", buffer.stop.clone(), Box::pin(task.run()));
         buffer
     }
 
@@ -213,6 +219,24 @@ impl IdBuffer {
     /// How many reserved IDs are left.
     pub(super) fn remaining(&self) -> u64 {
         self.pool.remaining() + self.leftovers.len()
+    }
+
+    /// The lowest reserved ID, if there is one.
+    pub(super) fn peek(&self) -> Option<u64> {
+        self.leftovers.peek(&self.pool)
+    }
+
+    /// Gives up the reserved IDs and the block that is on its way, for good. Waiting requests fail. A draw that is in
+    /// progress can still succeed, so check [`Self::is_abandoned`] after it.
+    pub(super) fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Release);
+        self.pool.close();
+        self.stop.cancel();
+        self.arrivals.send_modify(|_| {});
+    }
+
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Ordering::Acquire)
     }
 
     /// Draws exactly `count` IDs, in ascending order. A request that fails, or whose client disconnects, uses none.
@@ -306,6 +330,9 @@ impl IdBuffer {
             }
             if let Some(ended) = ended {
                 return Err(ended.into());
+            }
+            if self.is_abandoned() {
+                return Err(IdError::Stalled { waited: Duration::ZERO });
             }
             self.request_block();
             arrivals.changed().await.expect("the sender lives as long as this pool");

@@ -15,6 +15,7 @@ pub mod link_store;
 pub mod people_store;
 pub mod rate_limiter;
 pub mod record_store;
+pub mod recovery;
 pub mod retention_clock;
 pub mod shared_cache;
 pub mod shared_stats;

@@ -30,9 +30,9 @@ pub enum FenceError {
     /// Another group of allocators issued the link keys of this database.
     #[error(
         "this database's link keys were issued by the allocator {stored}, but this one is {given}; restore the data \
-         of the first one, or start once with --repair-ids to continue above the highest link key ({mark}); this \
-         restores links only: if the allocator's data was lost, first run `stint cluster import`, or create your other \
-         namespaces again, with a start above their highest ID"
+         of the first one, or run `stint cluster import` with its export; without either, start once with --repair-ids \
+         to continue above the highest link key ({mark}); that restores links only, so create your other namespaces \
+         again, with a start above their highest ID"
     )]
     OtherSource {
         /// The identity of the configured allocators.
@@ -154,13 +154,24 @@ pub async fn check_raft_lane(
         tracing::warn!(mark, old = stored, new = given, "skipped far ahead, so that no short code is reused");
         return Ok(());
     }
-    if stored != given {
+    let is_replaced = stored != given;
+    if is_replaced && !continues(allocator, &stored).await? {
         return Err(FenceError::OtherSource { given: given.to_owned(), stored, mark });
     }
     if floor < mark_before {
         return Err(FenceError::LostGrants { floor, mark });
     }
+    if is_replaced {
+        fence.replace_lane_source(Lane::Raft, given).await?;
+        tracing::warn!(old = stored, new = given, "link keys now come from the group that has imported the old one");
+    }
     Ok(())
+}
+
+/// Whether the allocators have imported an export of the group `old`. The import has skipped whatever that group can
+/// have granted since, so no repair is needed.
+async fn continues(allocator: &dyn Allocator, old: &str) -> Result<bool, FenceError> {
+    Ok(allocator.status_with(&Listed::Nothing).await?.1.predecessor.as_deref() == Some(old))
 }
 
 /// Compares the database with the allocators as [`check_raft_lane`] or [`check_workers`] would, but changes neither.
@@ -170,16 +181,20 @@ pub async fn check_raft_lane(
 pub async fn rehearse(allocator: &dyn Allocator, fence: &dyn FenceStore, lane: Lane) -> Result<(), FenceError> {
     let recorded = fence.find_lane(lane).await?;
     let only_links = Listed::Page { from: NamespaceName::links().to_string(), count: 1 };
-    let (status, _) = allocator.status_with(&only_links).await?;
+    let (status, condition) = allocator.status_with(&only_links).await?;
     let links = status.namespaces.iter().find(|namespace| lane == Lane::Raft && namespace.name.is_links());
     let floor = links.filter(|links| links.floor > links.spec.start).map_or(0, |links| links.floor);
     let given = status.cluster_id;
     match recorded {
         None if floor > 0 => Err(FenceError::LostDatabase { floor }),
-        Some(LaneMark { source: stored, mark }) if stored != given => Err(match lane {
-            Lane::Raft => FenceError::OtherSource { given, stored, mark },
-            _ => FenceError::OtherWorkers { given, stored },
-        }),
+        Some(LaneMark { source: stored, mark })
+            if stored != given && condition.predecessor.as_ref() != Some(&stored) =>
+        {
+            Err(match lane {
+                Lane::Raft => FenceError::OtherSource { given, stored, mark },
+                _ => FenceError::OtherWorkers { given, stored },
+            })
+        }
         // Only the leader's next free counter (`floor`) proves lost grants, because a follower may lag behind.
         Some(LaneMark { mark, .. }) if floor < mark && status.leader == Some(status.node_id) => {
             Err(FenceError::LostGrants { floor, mark })
@@ -248,7 +263,7 @@ pub async fn check_workers(allocator: &dyn Allocator, fence: &dyn FenceStore, re
     if stored == given {
         return Ok(());
     }
-    if !repair {
+    if !repair && !continues(allocator, &stored).await? {
         return Err(FenceError::OtherWorkers { given, stored });
     }
     fence.replace_lane_source(Lane::Reserved, &given).await?;

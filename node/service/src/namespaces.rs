@@ -122,8 +122,8 @@ impl ManageNamespaces {
         })
     }
 
-    /// Changes a namespace, and returns it. Nodes keep the IDs that they have reserved. A floor creates a missing
-    /// namespace of a pattern.
+    /// Changes a namespace, and returns it. Nodes keep their reserved IDs, unless some are below a new floor. A floor
+    /// creates a missing namespace of a pattern.
     pub async fn change(
         &self,
         by: &Permit<Administer>,
@@ -161,6 +161,9 @@ impl ManageNamespaces {
             let submitting = submit(&*self.allocator, command);
             self.audit.record_for_allocators(by, action, format!("`{name}`: {id}"), submitting).await?;
             self.issuer.reopen(name);
+        }
+        if let Some(floor) = floor {
+            self.issuer.drop_below(name, floor);
         }
         let spec = NamespaceSpec { limit: spec.limit, ..before.status.spec };
         let spec = self.update_and_record(by, name, spec, change).await?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use stint_idgen::allocator::{Command, Creation, NamespaceName, PatternAction, PatternStatus, Refusal, Reply, Setting};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::coordination::{Allocator, CoordinationError, Listed};
-use stint_model::ports::id_source::{IdError, submit};
+use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
 
 use crate::audit::AuditLog;
 use crate::namespaces::{BadSetting, NamespaceChange, NamespaceError, NamespaceSettings};
@@ -43,6 +43,7 @@ pub struct PatternReport {
 /// Creates, changes and lists patterns.
 #[derive(Debug)]
 pub struct ManagePatterns {
+    issuer: Arc<dyn NamespaceSource>,
     allocator: Arc<dyn Allocator>,
     audit: AuditLog,
     writer: SettingWriter,
@@ -54,8 +55,8 @@ pub fn prefix_of(pattern: &str) -> Option<NamespaceName> {
 }
 
 impl ManagePatterns {
-    pub fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
-        Self { allocator, audit, writer: SettingWriter::default() }
+    pub fn new(issuer: Arc<dyn NamespaceSource>, allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
+        Self { issuer, allocator, audit, writer: SettingWriter::default() }
     }
 
     /// Creates a pattern whose namespaces are counters with these settings. The flag tells whether it is new.

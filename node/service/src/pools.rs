@@ -56,6 +56,8 @@ pub struct PoolChange {
     pub size: Option<u16>,
     /// The epoch, in Unix milliseconds.
     pub epoch_ms: Option<u64>,
+    /// Ends the time after a loss in which services get no leases.
+    pub resume: bool,
 }
 
 /// Creates, changes and shows pools.
@@ -91,7 +93,7 @@ impl ManagePools {
         &self,
         by: &Permit<Administer>,
         name: &NamespaceName,
-        PoolChange { first, size, epoch_ms }: PoolChange,
+        PoolChange { first, size, epoch_ms, resume }: PoolChange,
     ) -> Result<Pool, PoolError> {
         let pool = self.get(by, name).await?;
         let resized =
@@ -110,6 +112,10 @@ impl ManagePools {
                 Ok::<_, PoolError>(Setting::Pool { name: current.name().clone(), workers: resized(workers)? })
             });
             self.audit.record_for_allocators(by, "pool.workers", format!("`{name}`: {range}"), resizing).await?;
+        }
+        if resume {
+            self.submit(by, "pool.resume", format!("`{name}`"), Command::for_pool(name.clone(), PoolAction::Resume))
+                .await?;
         }
         self.get(by, name).await
     }

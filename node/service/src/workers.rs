@@ -67,7 +67,8 @@ impl LeaseWorkers {
     pub async fn lease(&self, by: &Identity, pool: NamespaceName, duration_ms: u64) -> Result<Leased, LeaseError> {
         by.check(&pool)?;
         let holder = HolderId(u128::from_be_bytes(random_128(&*self.entropy)));
-        let action = PoolAction::Lease { holder, label: by.name.to_string(), request: 1, duration_ms };
+        let action =
+            PoolAction::Lease { holder, label: by.name.to_string(), request: PoolAction::SERVICE_REQUEST, duration_ms };
         Ok(Leased::new(&self.submit(&pool, action).await?, pool))
     }
 

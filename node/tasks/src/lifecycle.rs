@@ -63,11 +63,11 @@ impl Tasks {
 
 impl Spawn for Tasks {
     #[expect(clippy::disallowed_methods, reason = "the one place that spawns")]
-    fn spawn(&self, name: &'static str, task: BoxTask) {
+    fn spawn_until(&self, name: &'static str, stop: CancellationToken, task: BoxTask) {
         let tasks = self.clone();
         tokio::spawn(self.tracker.track_future(async move {
             let ended = AssertUnwindSafe(task).catch_unwind().await;
-            if ended.is_err() || !tasks.stop.is_cancelled() {
+            if ended.is_err() || !stop.is_cancelled() {
                 tracing::error!(
                     task = name,
                     panicked = ended.is_err(),

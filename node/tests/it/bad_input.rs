@@ -248,6 +248,10 @@ async fn an_optional_null_is_absent_in_a_post_and_valid_json_is_never_called_inv
         let Some(schema) = schema.and_then(|name| document.pointer(&name[1..])).filter(|_| !path.contains('{')) else {
             continue;
         };
+        // It has no required field, and would make the new namespace below skip IDs.
+        if path == "/api/v1/cluster/recover" {
+            continue;
+        }
         for field in schema["properties"].as_object().into_iter().flat_map(serde_json::Map::keys) {
             let is_required = schema["required"].as_array().is_some_and(|all| all.contains(&json!(field)));
             let null = admin.post(path, &json!({ field: null })).await;

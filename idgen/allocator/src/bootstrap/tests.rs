@@ -34,6 +34,8 @@ fn empty(node_id: NodeId) -> Hello {
         needed_round_trip_ms: None,
         lacks_cpu_time: false,
         bootstrapping,
+        awaiting_init: None,
+        may_found_again: false,
         write_time: std::time::Duration::ZERO,
         cannot_call: None,
         is_one_way: false,

@@ -36,8 +36,9 @@ impl Group {
         }
         self.check_takes_part().map_err(|refusal| CoordinationError::unavailable(refusal.message))?;
         let command = match command {
-            Command::Restore => self.proposer.skip_for(Loss::Copy).await,
-            Command::Repair => self.proposer.skip_for(Loss::Unknown).await,
+            Command::Restore => self.proposer.skip_for(Loss::Copy, None).await,
+            Command::Repair => self.proposer.skip_for(Loss::Unknown, None).await,
+            Command::Recover(loss) => self.proposer.skip_for(loss, None).await,
             Command::ResetTime => {
                 self.poller.ask().await;
                 let clocks_agree = self.poller.time().is_some_and(|time| time.is_agreed);

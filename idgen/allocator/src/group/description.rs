@@ -2,6 +2,7 @@
 //! since when the leader leads. No decision depends on it.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -17,6 +18,7 @@ const CPU_REPORT_LASTS: Duration = Duration::from_secs(20);
 pub(super) struct Description {
     label: OnceLock<String>,
     cpu_check: OnceLock<fn() -> bool>,
+    may_found_again: AtomicBool,
     /// The last term in which this member has led, and when it first noticed that, in Unix milliseconds.
     leadership: Mutex<Option<(u64, u64)>>,
 }
@@ -41,6 +43,11 @@ impl Group {
         self.description.cpu_check.get().is_some_and(|check| check())
     }
 
+    /// Records whether this member's settings would let it found another group, if its data were lost.
+    pub(crate) fn note_bootstrap_flag(&self, may_found_again: bool) {
+        self.description.may_found_again.store(may_found_again, Ordering::Relaxed);
+    }
+
     /// If this member leads, returns the time of the first call in its term.
     pub(super) fn note_leadership(&self) -> Option<u64> {
         let term = self.leading()?;
@@ -60,6 +67,11 @@ impl Group {
         let priorities = condition.versions.keys().map(|&member| (member, self.priority_of(member)));
         condition.leader_priorities = priorities.filter(|(_, priority)| *priority > 0).collect();
         condition.leads_since_ms = self.note_leadership();
+        let founding = self.poller.current().into_iter().filter(|hello| hello.may_found_again);
+        condition.may_found_again = founding.map(|hello| hello.node_id).collect();
+        if self.description.may_found_again.load(Ordering::Relaxed) {
+            condition.may_found_again.insert(self.identity.node_id);
+        }
         let starved = self.poller.answered_within(CPU_REPORT_LASTS).into_iter().filter(|hello| hello.lacks_cpu_time);
         condition.lacking_cpu_time = starved.map(|hello| hello.node_id).collect();
         if self.lacks_cpu_time() {

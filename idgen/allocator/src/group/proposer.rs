@@ -308,10 +308,11 @@ impl Proposer {
             return Err(Failure::NotAppended(ProposalError::Unconfirmed));
         }
         self.guard_creations(&mut commands);
+        self.guard_floors(&mut commands);
         // The windows come before the rate limit, because they enlarge commands. The rate limit must count all IDs that
         // an entry takes, or a restore could skip too few.
         let plan = self.state.read(|replica| self.windows.lock().plan(term, &replica.state, &mut commands));
-        let held_back = self.hold_back(term, &mut commands);
+        let held_back = self.hold_back((term, at_ms), &mut commands);
         // A leader that was replaced without noticing it still has its windows, and their IDs are lower than those that
         // the new leader has issued meanwhile. So no ID may leave a window until a majority has confirmed this leader.
         // An entry that is committed in this term does that. A batch without an entry needs a round of heartbeats.
@@ -346,9 +347,9 @@ impl Proposer {
         }
     }
 
-    /// Removes the commands that exceed the rate limit for IDs ([`Pace`]). Returns the reply to each command that was
-    /// removed, and `None` for each other one.
-    fn hold_back(&self, term: u64, commands: &mut Vec<Command>) -> Vec<Option<Reply>> {
+    /// Removes the commands that exceed the rate limit for IDs ([`Pace`]), and the leases that must wait after a loss.
+    /// Returns the reply to each command that was removed, and `None` for each other one.
+    fn hold_back(&self, (term, at_ms): (u64, u64), commands: &mut Vec<Command>) -> Vec<Option<Reply>> {
         let now = self.clock.monotonic();
         let mut replies = Vec::with_capacity(commands.len());
         self.state.read(|replica| {
@@ -357,7 +358,8 @@ impl Proposer {
             pace.take_if(|(of_term, _)| *of_term != term);
             let (_, pace) = pace.get_or_insert_with(|| (term, Pace::new(&replica.state, now)));
             commands.retain_mut(|command| {
-                let reply = pace.hold_back(&replica.state, command, now);
+                let refusal = replica.state.refuse_lease(command, at_ms).map(Reply::Refused);
+                let reply = refusal.or_else(|| pace.hold_back(&replica.state, command, now));
                 let stays = reply.is_none();
                 replies.push(reply);
                 stays

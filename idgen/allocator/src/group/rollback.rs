@@ -9,16 +9,18 @@
 //! That member must stop. Raft can't repair it, because Raft never replaces an applied entry, and treats entries with
 //! the same term and index as identical.
 //!
-//! Guarantees: the leader skips IDs before it answers the command of a node that has seen a lost entry. If the clocks
-//! are right, it does so once, however many nodes have seen lost entries. The exception is a node that calls so late
-//! that the leader no longer remembers its own entry at that index: see `RecentEntries::lacks_since_ms`.
+//! Guarantees: the leader skips IDs before it answers the command of a node that has seen a lost entry. It does so once,
+//! however many nodes have seen lost entries. The exception is a node that calls so late that the leader no longer
+//! remembers its own entry at that index: see `RecentEntries::lacks_since_ms`.
 
-use stint_idgen::allocator::Loss;
+use std::cmp::Ordering;
+
+use stint_idgen::allocator::{Loss, Witness};
 
 use super::poller::Answers;
 use super::{Group, NO_CHANGE};
 use crate::ports::coordination::CoordinationError;
-use crate::recent_entries::{Position, Progress};
+use crate::recent_entries::Progress;
 use crate::types::NodeId;
 
 /// Why a member must not take part any more.
@@ -39,36 +41,38 @@ impl Group {
     /// Ordered IDs that the leader issues from its windows leave no log entry. So this also compares the number of such
     /// answers, and closes the windows if the node knows of more than the leader does.
     pub(crate) async fn check_for_rollback(&self, seen: Option<Progress>) -> Result<(), CoordinationError> {
-        let Some(Progress { position: seen, from_memory }) = seen else { return Ok(()) };
-        if self.proposer.windows.lock().notice_rollback(seen.term, from_memory) {
+        let Some(seen) = seen else { return Ok(()) };
+        if self.proposer.windows.lock().notice_rollback(seen.position.term, seen.from_memory) {
             tracing::error!("a node has got ordered IDs that this leader has forgotten: its machine was rolled back");
         }
         if self.lost_since_ms(seen).is_none() {
             return Ok(());
         }
+        Box::pin(self.recover_if_lost(seen)).await
+    }
+
+    async fn recover_if_lost(&self, seen: Progress) -> Result<(), CoordinationError> {
         // Many calls can report the same loss at once. The lock lets one of them skip, and makes the others wait until
         // the skip is committed.
-        let mut skipped_to_ms = self.skipped_to_ms.lock().await;
+        let _recovering = self.recovering.lock().await;
+        if self.lost_since_ms(seen).is_none() {
+            return Ok(());
+        }
         // A missing entry doesn't prove a rollback yet: a follower or a deposed leader lacks entries too. Only the
         // current leader can commit a no-op, and it has then applied all committed entries. So check again after that.
         self.propose(NO_CHANGE).await?;
         let Some(since_ms) = self.lost_since_ms(seen) else { return Ok(()) };
-        // Once a skip is committed, `lost_since_ms` normally returns `None`, because the skip has a later timestamp
-        // than the lost entry. But if the clocks were rolled back with the disks, the skip can seem to be older, and
-        // each further call that names the entry would cause the largest skip again. `skipped_to_ms` prevents that for
-        // this entry and all earlier ones. A later lost entry still causes another skip, and so can a change of leader,
-        // because the value is only in this member's memory.
-        if seen.clock_ms <= *skipped_to_ms {
-            return Ok(());
-        }
         // The skip grows with the time since the loss began. If the group's time hasn't even passed the lost entry,
         // that time can't be measured, and 0 asks for the largest skip.
-        let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.clock_ms;
+        let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.position.clock_ms;
         let loss = Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } };
-        let skip = self.proposer.skip_for(loss).await;
+        let witness = Witness { clock_ms: seen.position.clock_ms, api_key: None };
         tracing::error!(?seen, "a node has seen entries that the allocators have lost: IDs and codes skip far ahead");
-        self.proposer.propose(None, skip).await?;
-        *skipped_to_ms = seen.clock_ms;
+        self.proposer.propose(None, self.proposer.skip_for(loss, Some(witness)).await).await?;
+        // The lost entries may include recoveries, which had skipped further than this one.
+        while seen.generation >= Some(self.state.generation()) {
+            self.proposer.propose(None, self.proposer.skip_for(Loss::Unknown, None).await).await?;
+        }
         Ok(())
     }
 
@@ -99,15 +103,18 @@ impl Group {
 
     /// The progress that this member reports to nodes while it leads.
     pub(super) fn progress(&self) -> Option<Progress> {
-        let position = self.state.recent_entries().last()?;
-        Some(Progress { position, from_memory: self.proposer.windows.lock().answered_in(position.term) })
+        let progress = self.state.recent_entries().progress()?;
+        Some(Progress { from_memory: self.proposer.windows.lock().answered_in(progress.position.term), ..progress })
     }
 
-    /// If the log lacks the entry that a node has `seen`: the time from which entries are lost. `None` if a later
-    /// restore has already skipped their IDs.
-    fn lost_since_ms(&self, seen: Position) -> Option<u64> {
-        let since_ms = self.state.recent_entries().lacks_since_ms(seen)?;
-        let restored_at_ms = self.state.read(|replica| replica.state.restored_at_ms());
-        if restored_at_ms < seen.clock_ms { Some(since_ms) } else { None }
+    /// If the log lacks the entry that a node has `seen`: the time from which entries are lost, or 0 if that is unknown.
+    /// `None` if a later recovery has already skipped their IDs.
+    fn lost_since_ms(&self, seen: Progress) -> Option<u64> {
+        let recent_entries = self.state.recent_entries();
+        match recent_entries.progress().map_or(Ordering::Greater, |own| seen.compare_recoveries(&own)) {
+            Ordering::Less => None,
+            Ordering::Equal => recent_entries.lacks_since_ms(seen.position),
+            Ordering::Greater => Some(recent_entries.lacks_since_ms(seen.position).unwrap_or(0)),
+        }
     }
 }

@@ -26,8 +26,16 @@ use crate::rpc::{LEADERLESS, RefusalKind, path};
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The calls that older members don't know. If a member answers 404, the caller uses a fallback instead of trying the
 /// next member.
-const NEWER_CALLS: [&str; 7] =
-    [path::GRANTS, path::NAMESPACE, path::CURRENT_NAMESPACE, path::PATTERN, path::POOLS, path::REPLACE, path::TAKE];
+const NEWER_CALLS: [&str; 8] = [
+    path::FLOORS,
+    path::GRANTS,
+    path::NAMESPACE,
+    path::CURRENT_NAMESPACE,
+    path::PATTERN,
+    path::POOLS,
+    path::REPLACE,
+    path::TAKE,
+];
 
 /// If a member reports an unknown outcome after this time, the cause is a slow commit: a failover would be faster.
 const SLOW_COMMIT: Duration = Duration::from_secs(2);
@@ -76,7 +84,7 @@ impl RemoteAllocator {
             let mut best_answer = None;
             let channels = self.endpoints.lock().by_preference();
             for channel in channels {
-                let seen = *self.seen.lock();
+                let seen = self.seen.progress();
                 let began = Instant::now();
                 match self.attempt(&channel, path, seen, body.clone(), (retry, deadline)).await {
                     // The member, or the leader to which it has forwarded the call, runs an older version. Retrying

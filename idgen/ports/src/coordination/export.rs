@@ -1,7 +1,7 @@
 //! The export of a group, and what the exporting member says about it.
 
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::{Doubts, Export};
+use stint_idgen::allocator::{Command, Doubts, Export};
 
 /// The export of a group: everything that a new group needs to replace it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,5 +30,14 @@ impl GroupExport {
     #[doc(hidden)]
     pub fn new(cluster_id: String, members: Vec<String>, state: Export) -> Self {
         Self { cluster_id, members, state, notes: ExportNotes::default() }
+    }
+
+    /// Like [`Export::import_commands`], but the new group also learns which group it continues.
+    pub fn import_commands(&self) -> Vec<Command> {
+        let mut commands = self.state.import_commands();
+        if let Ok(cluster_id) = u128::from_str_radix(&self.cluster_id, 16) {
+            commands.insert(1, Command::ImportFrom { cluster_id });
+        }
+        commands
     }
 }

@@ -20,10 +20,10 @@ pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-pub const ENTRY_VERSION: u8 = 10;
+pub const ENTRY_VERSION: u8 = 11;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 9;
+const COMMAND_VERSION: u8 = 10;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -270,6 +270,36 @@ pub enum Command {
         /// The number of counters, at least 1.
         count: u64,
     },
+    /// [`Command::RaiseFloor`] or [`Command::Resume`], after which nodes also drop their IDs below the floor.
+    RevokeBelow {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// No counter below this value will be granted or issued any more.
+        floor: u64,
+        /// Whether this also ends the namespace's pause.
+        resume: bool,
+    },
+    /// [`Command::Recover`], which also delays new worker leases after every kind of loss.
+    RecoverFrom {
+        /// Which part of the log is lost.
+        loss: Loss,
+        /// Who has revealed the loss. `None` if the group has found it at its start, or an operator has declared it.
+        witness: Option<Witness>,
+    },
+    /// Names the group whose export is being imported. At any other time, this changes nothing.
+    ImportFrom {
+        /// The identity of the exported group.
+        cluster_id: u128,
+    },
+}
+
+/// Somebody who has seen a log entry that is lost.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Witness {
+    /// The timestamp of that entry, in Unix milliseconds.
+    pub clock_ms: u64,
+    /// The name of the API key with which a client has reported the entry. `None` if a node has.
+    pub api_key: Option<String>,
 }
 
 /// Which part of the log is lost.
@@ -280,8 +310,7 @@ pub enum Loss {
     /// The age of the data is unknown: any entry since the oldest possible backup may be lost, as for
     /// [`Command::Repair`].
     Unknown,
-    /// The log was rolled back, and lacks entries that running nodes have seen. The nodes may also have worker leases
-    /// that the state doesn't know.
+    /// The log was rolled back, as a witness has shown or an operator has declared.
     Rollback {
         /// The timestamp of the last entry before the lost ones, or 0 if it is unknown.
         since_ms: u64,
@@ -312,28 +341,32 @@ impl Command {
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
+            Self::RevokeBelow { .. }
+            | Self::RecoverFrom { .. }
+            | Self::ImportFrom { .. }
+            | Self::Pool { action: PoolAction::Resume, .. } => 0,
             Self::TakeCompact { .. }
             | Self::Create { creation: Creation::CompactCounter { .. } | Creation::CompactPattern { .. }, .. }
-            | Self::Import(ImportStep { part: Part::WithCompact(_), .. }) => 0,
-            Self::Create { .. } => 1,
+            | Self::Import(ImportStep { part: Part::WithCompact(_), .. }) => 1,
+            Self::Create { .. } => 2,
             Self::CreateShapedNamespace { .. }
             | Self::GrantScrambled { .. }
             | Self::TakeScrambled { .. }
             | Self::TakeInPeriod { .. }
             | Self::Pattern { .. }
             | Self::BeginNamespace { .. }
-            | Self::Import(ImportStep { part: Part::More(_), .. }) => 2,
+            | Self::Import(ImportStep { part: Part::More(_), .. }) => 3,
             Self::Recover(_)
             | Self::Pause { .. }
             | Self::Resume { .. }
             | Self::RaiseLimit { .. }
             | Self::ResetTime
-            | Self::Import(_) => 3,
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 4,
-            Self::Restore | Self::Repair => 5,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 6,
-            Self::SkipAhead { .. } => 7,
-            _ => 8,
+            | Self::Import(_) => 4,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 5,
+            Self::Restore | Self::Repair => 6,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 7,
+            Self::SkipAhead { .. } => 8,
+            _ => 9,
         }
     }
 

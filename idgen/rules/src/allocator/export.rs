@@ -156,6 +156,22 @@ impl Export {
         self.group.time_ms
     }
 
+    /// The next free counter of each namespace, and of each pattern under a name such as `tickets.*`.
+    pub fn floors(&self) -> BTreeMap<String, u64> {
+        let namespaces = self.all_namespaces().map(|namespace| (namespace.name.to_string(), namespace.floor));
+        let patterns = self.more.iter().filter_map(|more| match more {
+            More::Pattern { template, .. } | More::CompactPattern { template, .. } => {
+                Some((format!("{}*", template.name), template.floor))
+            }
+            More::Shaped { .. } | More::Compact { .. } => None,
+        });
+        namespaces.chain(patterns).collect()
+    }
+
+    fn all_namespaces(&self) -> impl Iterator<Item = &ExportedNamespace> {
+        self.namespaces.iter().chain(self.more.iter().filter_map(More::namespace))
+    }
+
     /// Whether the export has a compact namespace or pattern, which older versions can't read.
     pub fn has_compact(&self) -> bool {
         self.more.iter().any(More::is_compact)

@@ -351,6 +351,14 @@ pub enum Refusal {
     /// replaces. Holds the current value.
     #[error("the settings of `{}` were changed at the same time; try again", .0.name())]
     SettingChanged(Setting),
+    /// The leader didn't add a service's request for a lease to the log, because the group may have lost other leases.
+    #[error("after a loss of data, the pool `{pool}` leases no worker ID to services before {until_ms} (Unix ms)")]
+    LeasesWait {
+        /// The pool.
+        pool: NamespaceName,
+        /// When the wait ends, in Unix milliseconds.
+        until_ms: u64,
+    },
 }
 
 impl Reply {

@@ -20,6 +20,7 @@ mod holders;
 mod imports;
 mod members;
 mod namespaces;
+mod notices;
 mod origins;
 mod pace;
 mod patterns;
@@ -41,6 +42,7 @@ use compact::Compact;
 use holders::Holders;
 use members::Members;
 use namespaces::{Namespace, Order};
+use notices::Notices;
 use patterns::Pattern;
 use pools::Pools;
 use records::Records;
@@ -52,10 +54,11 @@ use workers::Workers;
 pub use activity::{HolderStatus, RecentGrants};
 pub use doubts::Doubts;
 pub use members::MAX_MEMBERS;
+pub use notices::{NoticedRollback, RevokedFloors};
 pub use pace::{MAX_IDS_AT_ONCE, Pace};
 pub use patterns::{MAX_PATTERNS, PatternStatus};
 pub use pools::{MAX_POOLS, PoolLease, PoolStatus, WorkerPools};
-pub use skips::{forgotten_links, repaired_links};
+pub use skips::{OLDEST_COPY_MS, forgotten_links, repaired_links};
 pub use workers::{
     MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT, MIN_WORKER_LEASE, WorkerStatus, WorkerTotals,
 };
@@ -113,6 +116,9 @@ pub struct State {
     /// The namespaces and patterns that never skip IDs. Encoded separately, in snapshots of version 8 and later.
     #[serde(skip)]
     compact: Compact,
+    /// What nodes and operators must learn. Encoded separately, in snapshots of version 9 and later.
+    #[serde(skip)]
+    notices: Notices,
 }
 
 /// The current state of a namespace.
@@ -162,6 +168,9 @@ impl State {
             Command::Restore => Ok(self.restore(last_ms)),
             Command::Repair => Ok(self.repair(last_ms)),
             Command::Recover(loss) => Ok(self.recover(last_ms, *loss)),
+            Command::RecoverFrom { loss, witness } => Ok(self.recover_from(last_ms, *loss, witness.as_ref())),
+            Command::RevokeBelow { namespace, floor, resume } => self.revoke_below(namespace, *floor, *resume),
+            Command::ImportFrom { cluster_id } => Ok(self.name_predecessor(*cluster_id)),
             Command::Pause { namespace } => self.pause(namespace),
             Command::Resume { namespace, floor } => self.resume(namespace, *floor),
             Command::RaiseLimit { namespace, limit } => self.raise_limit(namespace, *limit),

@@ -230,6 +230,11 @@ impl View {
         current + self.next.map_or(0, |block| u64::from(block.len))
     }
 
+    pub(super) fn peek(&self) -> Option<u64> {
+        let current = self.current.filter(|block| self.cursor.offset < block.len);
+        current.map(|block| block.start + u64::from(self.cursor.offset)).or(self.next.map(|block| block.start))
+    }
+
     pub(super) fn claimed(&self) -> u64 {
         self.current.map_or(self.claimed_before_gap, |block| block.claimed_before + u64::from(self.cursor.offset))
     }

@@ -227,6 +227,14 @@ impl Advice {
                      `stint namespaces counters` instead. See “Resume a namespace” in docs/running/backup.md.",
                 )
             }
+            Finding::MayFoundAgain(names) => Self::new(
+                "may-found-again",
+                DOCTOR,
+                "the allocators would found a second group, and repeat IDs, if all their volumes were missing",
+                "Remove --bootstrap or --bootstrap-once from their command lines. With the Helm chart, restart them once, \
+                 so that they read the recorded cluster.id.",
+            )
+            .because(&names.join(", ")),
             Finding::TimeAhead(by) => Self::new(
                 "time-ahead",
                 "stinttimeahead",

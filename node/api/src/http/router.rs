@@ -20,7 +20,7 @@ use super::layers;
 use super::openapi::to_json;
 use super::routes::{
     audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, patterns, pools, problems,
-    reports, short_domains, static_files, stats, workers,
+    recovery, reports, short_domains, static_files, stats, workers,
 };
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
@@ -48,6 +48,7 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
         .routes(routes!(cluster::remove_member))
         .routes(routes!(cluster::transfer_leader))
         .routes(routes!(cluster::reset_time))
+        .routes(routes!(recovery::recover_cluster))
         .routes(routes!(health::health))
         .routes(routes!(health::diagnose))
 }

@@ -14,6 +14,7 @@ pub(super) mod namespaces;
 pub(super) mod patterns;
 pub(super) mod pools;
 pub(super) mod problems;
+pub(crate) mod recovery;
 pub(crate) mod reports;
 pub(crate) mod short_domains;
 pub(super) mod static_files;

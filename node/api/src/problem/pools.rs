@@ -23,6 +23,15 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
             );
             Problem::new(ProblemKind::Unavailable, detail)
         }
+        Refusal::LeasesWait { pool, until_ms } => {
+            let detail = format!(
+                "the allocators have lost data, and services may still have leases that they don't know; new leases \
+                 begin at {}; an admin who has stopped those services can end the wait with \
+                 `stint pools set {pool} --resume`",
+                UnixMs::from_clock(*until_ms)
+            );
+            Problem::new(ProblemKind::Unavailable, detail)
+        }
         Refusal::LeaseNotLive(_) => Problem::new(
             ProblemKind::LeaseNotFound,
             "the lease has ended, or can't be renewed; get a new one with POST /api/v1/workers",

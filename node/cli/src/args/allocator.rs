@@ -3,9 +3,10 @@
 use stint_config::{Config, Flag};
 
 const EXAMPLES: &str = "\
-To found a group of three, run this on each machine, with its own --node-id; --bootstrap is for the first start only:
-  stint allocator --node-id 1 --listen 0.0.0.0:7101 --data-dir /var/lib/stint --bootstrap \\
+To found a group of three, run this on each machine, with its own --node-id, and then `init` once:
+  stint allocator --node-id 1 --listen 0.0.0.0:7101 --data-dir /var/lib/stint \\
     --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101
+  stint cluster init --allocators allocator-1:7101
 
 With --serve-ids, these three processes are a complete ID service. They need STINT_ADMIN_KEY or a file with API keys:
   stint allocator --serve-ids --resp-listen 0.0.0.0:6379 --node-id 1 …
@@ -36,7 +37,7 @@ pub struct AllocatorArgs {
     /// The directory for the log and the snapshots; created if it doesn't exist [default: ./stint-data]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<String>,
-    /// Found a new group together with the other peers; has no effect if this allocator has data
+    /// For trials: without data, found a new group with the other peers, instead of waiting for `stint cluster init`
     #[arg(long)]
     pub bootstrap: bool,
     /// The same as --bootstrap until cluster.id is set; from then on, an allocator without data waits to be added

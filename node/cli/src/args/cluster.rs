@@ -15,6 +15,7 @@ set. The allocators require the secret: STINT_CLUSTER_SECRET, or STINT_CLUSTER_S
 
 Examples:
   stint cluster status --allocators 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
+  stint cluster recover --since 2027-01-04T23:00:00Z
   stint cluster add 4=allocator-4:7101
   stint cluster remove 2
   stint cluster export allocators.json";
@@ -25,6 +26,10 @@ Examples:
 pub enum ClusterCommand {
     /// Show the members, the leader and the namespaces, and whether the group is healthy
     Status(StatusArgs),
+    /// Found a new group of empty allocators that were started with the same --peers; an existing group stays as it is
+    Init(GroupArgs),
+    /// Tell running allocators that they have lost data, as after a rollback; they skip ahead, and nodes drop their IDs
+    Recover(RecoverArgs),
     /// Add a running allocator to the group; it votes once it has caught up
     Add(AddArgs),
     /// Remove a member from the group
@@ -34,7 +39,7 @@ pub enum ClusterCommand {
     /// Save the namespaces, the pools and the epoch in a file; this is safe at any time, and one member is enough
     Export(ExportFileArgs),
     /// Continue with an export in a new group, above all IDs that the old one may have granted; stop the old one first
-    Import(ExportFileArgs),
+    Import(ImportFileArgs),
     /// Set the group's time back to the allocators' clocks, after wrong clocks have moved it ahead
     ResetTime(GroupArgs),
     /// Save the ID of a new group in Kubernetes, unless cluster.id is set; the Helm chart runs this
@@ -85,11 +90,38 @@ pub struct TransferArgs {
     pub group: GroupArgs,
 }
 
-/// `stint cluster export` and `stint cluster import`
+/// `stint cluster recover`
+#[derive(Debug, Args)]
+pub struct RecoverArgs {
+    /// When the snapshot was made, such as 2027-01-04T23:00:00Z [default: skip as far as the oldest possible one needs]
+    #[arg(long, value_name = "TIME")]
+    pub since: Option<jiff::Timestamp>,
+    /// Don't ask first
+    #[arg(long)]
+    pub yes: bool,
+    /// How to reach the group.
+    #[command(flatten)]
+    pub group: GroupArgs,
+}
+
+/// `stint cluster export`
 #[derive(Debug, Args)]
 pub struct ExportFileArgs {
-    /// The file with the export, or - for standard output or input
+    /// The file for the export, or - for standard output
     pub file: PathBuf,
+    /// How to reach the group.
+    #[command(flatten)]
+    pub group: GroupArgs,
+}
+
+/// `stint cluster import`
+#[derive(Debug, Args)]
+pub struct ImportFileArgs {
+    /// The file with the export, or - for standard input
+    pub file: PathBuf,
+    /// Only check the export, and print what an import would do to each namespace now; this needs no group
+    #[arg(long)]
+    pub dry_run: bool,
     /// How to reach the group.
     #[command(flatten)]
     pub group: GroupArgs,
@@ -132,8 +164,10 @@ impl ClusterCommand {
             Self::Remove(args) => &args.group,
             Self::Transfer(args) => &args.group,
             Self::Record(args) => &args.group,
-            Self::Export(args) | Self::Import(args) => &args.group,
-            Self::ResetTime(group) => group,
+            Self::Export(args) => &args.group,
+            Self::Import(args) => &args.group,
+            Self::Recover(args) => &args.group,
+            Self::Init(group) | Self::ResetTime(group) => group,
         }
     }
 }

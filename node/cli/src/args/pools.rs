@@ -68,7 +68,7 @@ pub struct PoolLeasesArgs {
 
 /// `stint pools set`
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("change").args(["first", "size", "epoch_ms"]).required(true).multiple(true)))]
+#[command(group(ArgGroup::new("change").args(["first", "size", "epoch_ms", "resume"]).required(true).multiple(true)))]
 pub struct SetPoolArgs {
     /// The pool
     pub name: NamespaceName,
@@ -81,6 +81,9 @@ pub struct SetPoolArgs {
     /// The epoch in Unix milliseconds, only for `snowflake`; it can only move earlier, so this can't be undone
     #[arg(long, value_name = "TIME")]
     pub epoch_ms: Option<u64>,
+    /// After a loss of data, lease to services again at once; first stop those that may still have a lease
+    #[arg(long)]
+    pub resume: bool,
     /// The server, and the form of the output.
     #[command(flatten)]
     pub output: PoolOutputArgs,

@@ -3,6 +3,7 @@
 mod export;
 mod kubernetes;
 mod layout;
+mod recovery;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -13,6 +14,7 @@ use stint_model::ports::coordination::{CoordinationError, MemberChange, MemberEr
 use stint_model::ports::id_source;
 use view::Cluster;
 
+pub(super) use self::export::rehearse_import;
 use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::Record;
@@ -29,6 +31,8 @@ pub(super) async fn run(
         ClusterCommand::Record(args) => return kubernetes::record(args, access, console).await,
         ClusterCommand::Export(args) => return export::export(&args.file, access, console).await,
         ClusterCommand::Import(args) => return export::import(&args.file, access, console).await,
+        ClusterCommand::Init(_) => return init(access, console).await,
+        ClusterCommand::Recover(args) => return recovery::recover(args, access, console).await,
         ClusterCommand::ResetTime(_) => return reset_time(access, console).await,
         ClusterCommand::Add(args) => {
             let (node_id, address) = (args.member.node_id, args.member.address.to_string());
@@ -59,6 +63,17 @@ pub(super) async fn run(
     {
         console.note(warning);
     }
+    Ok(())
+}
+
+async fn init(access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let (cluster_id, is_new) = export::allocators(access)?.init().await?;
+    let cluster_id = super::table::printable(&cluster_id);
+    console.note(if is_new {
+        format!("founded group {cluster_id}")
+    } else {
+        format!("group {cluster_id} exists already, so nothing was changed")
+    });
     Ok(())
 }
 

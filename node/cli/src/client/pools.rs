@@ -42,7 +42,10 @@ pub(super) async fn run(
             };
         }
         PoolsCommand::Set(args) => {
-            let request = json!({ "first": args.first, "size": args.size, "epoch_ms": args.epoch_ms });
+            let mut request = json!({ "first": args.first, "size": args.size, "epoch_ms": args.epoch_ms });
+            if args.resume {
+                request["resume"] = true.into();
+            }
             let pool = client.json(&Call::patch(format!("{PATH}/{}", args.name), &request)).await?;
             if args.epoch_ms.is_some() {
                 console.note("running nodes use the new epoch within a minute");

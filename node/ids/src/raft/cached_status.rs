@@ -32,6 +32,11 @@ impl CachedStatus {
         }
     }
 
+    /// No block that is requested from now on begins below this counter.
+    pub(super) fn floor(&self) -> u64 {
+        self.0.borrow().floor
+    }
+
     /// Whether the namespace is exhausted after the allocators granted `granted` of the `wanted` IDs.
     pub(super) fn ends_with(&self, granted: u64, wanted: u64) -> bool {
         let known = self.0.borrow();

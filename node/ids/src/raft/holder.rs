@@ -38,6 +38,8 @@ pub(super) struct Holder {
     has_pattern: bool,
     /// The sequence number of the next request for a block. Retries reuse it, so that they are idempotent.
     request: u64,
+    /// The size that was requested under that number, if any. The allocators accept a retry only with the same size.
+    wanted: Option<u64>,
     /// The granted blocks whose usage wasn't reported to the allocators yet, oldest first.
     grants: VecDeque<Grant>,
     context: Arc<Context>,
@@ -52,7 +54,17 @@ impl Holder {
         context: Arc<Context>,
     ) -> Self {
         let id = HolderId(u128::from_be_bytes(random_128(&*context.entropy)));
-        Self { id, namespace, cached_status, fingerprint, has_pattern, request: 1, grants: VecDeque::new(), context }
+        Self {
+            id,
+            namespace,
+            cached_status,
+            fingerprint,
+            has_pattern,
+            request: 1,
+            wanted: None,
+            grants: VecDeque::new(),
+            context,
+        }
     }
 
     /// Requests a block with the current request number.
@@ -106,12 +118,16 @@ impl BlockSource for Holder {
     ///
     /// A refusal is an answer too. The allocators remember most refusals as they remember grants, so the same number
     /// would still be refused after an operator has raised the quota. A throttled request never reached their log, and
-    /// keeps its number.
+    /// keeps its number unless it shrinks.
     async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock> {
+        if self.wanted.replace(want).is_some_and(|earlier| earlier != want) {
+            self.request += 1;
+        }
         let answer = self.request_block(want).await;
         let is_answered = matches!(answer, Ok(_) | Err(NoBlock::Ended(_)));
         if is_answered {
             self.request += 1;
+            self.wanted = None;
         }
         let grant = answer?;
         let range = grant.range;

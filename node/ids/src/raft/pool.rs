@@ -4,6 +4,7 @@
 //! counters: from the node's buffer, from a batch of ordered requests, or with a command of its own. It then converts
 //! them to IDs, by applying the namespace's stride and offset, or by encrypting them if the namespace is scrambled.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use metrics::Counter;
@@ -41,6 +42,10 @@ pub(super) struct NamespacePool {
     pub(super) label: NamespaceName,
     /// Whether the namespace could still take a seed when this pool started.
     was_seedable: bool,
+    /// [`Allocator::recoveries`](stint_model::ports::coordination::Allocator::recoveries) when this pool started.
+    recoveries: u64,
+    /// Whether the namespace is listed in `ids.warm`.
+    is_warm: AtomicBool,
     source: Source,
     /// Takes IDs straight from the allocators, for requests that are too large for `source`.
     direct: Arc<DirectIds>,
@@ -63,6 +68,7 @@ impl NamespacePool {
     /// Starts to reserve the namespace's counters, unless it is ordered. If the namespace can still take a seed, that
     /// is put off until a draw or [`Self::warm_up`], because a block would make it count as used (see `seeds`).
     pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
+        let recoveries = context.allocator.recoveries();
         let was_seedable = takes_seed(&report);
         let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
         let name = status.name.clone();
@@ -107,6 +113,8 @@ impl NamespacePool {
             is_reservable,
             label: pattern.unwrap_or(name),
             was_seedable,
+            recoveries,
+            is_warm: AtomicBool::new(false),
             source,
             direct,
             issued: OnceLock::new(),
@@ -124,10 +132,28 @@ impl NamespacePool {
     /// Starts to reserve IDs, even if the namespace could take a seed. Returns whether it has all that it can get for
     /// now.
     pub(super) fn warm_up(&self) -> bool {
+        self.is_warm.store(true, Ordering::Relaxed);
         match &self.source {
             Source::Blocks(buffer, _) => !LazyLock::force(buffer).lacks_ids(),
             Source::Ordered => true,
         }
+    }
+
+    /// Whether the pool's blocks must not be used: it was dropped, or may have requested them before a recovery.
+    pub(super) fn is_outdated(&self) -> bool {
+        let has_recovered = || self.recoveries != self.direct.context.allocator.recoveries();
+        self.buffer().is_some_and(|buffer| buffer.is_abandoned() || has_recovered())
+    }
+
+    /// Whether the pool has a counter below `floor`, or may have requested one.
+    pub(super) fn may_issue_below(&self, floor: u64) -> bool {
+        let (Source::Blocks(_, cached_status), Some(buffer)) = (&self.source, self.buffer()) else { return false };
+        buffer.peek().unwrap_or_else(|| cached_status.floor()) < floor
+    }
+
+    /// Whether to reserve IDs again without a request, after this pool was dropped. Tenants can be thousands.
+    pub(super) fn is_worth_replacing(&self, name: &NamespaceName) -> bool {
+        self.label == *name || self.is_warm.load(Ordering::Relaxed)
     }
 
     /// False if this node knows that the namespace takes no seed, without asking the allocators.

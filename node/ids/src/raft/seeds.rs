@@ -4,13 +4,13 @@
 //! needed, and raises its floor above the seed before it answers. Each step can be repeated, also by several nodes at
 //! once.
 //!
-//! A higher floor doesn't affect a block that a node already has, so a namespace with a block ignores seeds. Therefore
+//! Programs repeat their seeds, which must not drop the nodes' blocks. So a namespace with a block ignores them, and
 //! merely looking such a namespace up, as `EXISTS` does, reserves no block. Only a draw of IDs does, or the warm-up of
 //! a namespace that is listed in `ids.warm`.
 //!
 //! **Invariant: once a seed is confirmed, a namespace that could take it grants only higher IDs.** Checking the
 //! namespace and raising its floor are separate calls. If a draw or a warm-up gets a block between them, that block's
-//! lower IDs are still issued. So clients must wait for the seed's answer before they increment.
+//! lower IDs can still be issued. So clients must wait for the seed's answer before they increment.
 
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Refusal};
 use stint_model::ports::coordination::NamespaceReport;

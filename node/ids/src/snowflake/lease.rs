@@ -1,6 +1,7 @@
 //! The task that acquires and renews a worker lease, and releases it when the node stops.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use stint_idgen::WorkerWindow;
@@ -63,6 +64,7 @@ pub(super) async fn run(shared: Arc<Shared>, stop: CancellationToken) {
 /// Keeps a lease; never returns. It can be dropped at any await, because the current lease is in `shared`.
 async fn keep_lease(shared: &Shared, holder: &mut Holder) {
     loop {
+        shared.recoveries.store(shared.allocator.recoveries(), Ordering::Release);
         let (window, epoch) = lease(shared, holder).await;
         tracing::info!(worker = %window.worker(), lease = window.lease().0, "leased a worker ID");
         let mut leased = LeasedGenerator::new(window, &*shared.generators);
@@ -146,7 +148,7 @@ async fn keep_renewing(shared: &Shared, holder: HolderId) {
         let mut pause = window.renew_at().saturating_sub(now).min(CHECK_INTERVAL);
         // Also renew early if the wall clock has jumped past the lease's end. The renewal covers the new time as soon
         // as the allocators' time has caught up.
-        if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() {
+        if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() || shared.is_lease_in_doubt() {
             match renew(shared, holder, &window, now).await {
                 Ok(true) if backoff.0 == FIRST_PAUSE => {}
                 Ok(true) => {
@@ -178,8 +180,10 @@ async fn renew(
 ) -> Result<bool, RequestError> {
     let (worker, lease) = (window.worker(), window.lease());
     let duration_ms = shared.duration_ms();
+    let recoveries = shared.allocator.recoveries();
     match lease_in(request(shared, &Command::RenewWorker { holder, worker, lease, duration_ms }).await?) {
         Ok((renewed, epoch)) => {
+            shared.recoveries.store(recoveries, Ordering::Release);
             shared.renew(&renewed, epoch, sent_at);
             Ok(true)
         }

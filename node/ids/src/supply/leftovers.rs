@@ -48,6 +48,11 @@ impl Leftovers {
         sum(&self.kept())
     }
 
+    /// The ID that [`Self::take`] would return first.
+    pub(super) fn peek(&self, pool: &Pool) -> Option<u64> {
+        self.kept().front().map(|range| range.start()).or_else(|| pool.peek())
+    }
+
     /// Removes and returns the blocks in `done` that have no leftover IDs, so that their usage can be reported.
     pub(super) fn release(&self, done: &mut Vec<BlockUse>) -> Vec<BlockUse> {
         let first = first(&self.kept());

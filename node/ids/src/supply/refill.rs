@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use stint_idgen::{BlockUse, Demand, Filler};
+use stint_idgen::{BlockUse, Demand, Filler, IdRange, InstallError};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::episodes::milliseconds;
@@ -31,6 +31,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 const SHORT_FOR: Duration = Duration::from_secs(3);
 /// The backoff after the source had no IDs left. Each retry adds an entry to the allocators' Raft log.
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(1);
+/// The factor by which a request for a block shrinks each time that it is throttled.
+const SHRINKS_BY: u64 = 8;
 
 #[derive(Debug)]
 pub(super) struct Refill {
@@ -72,7 +74,7 @@ impl Refill {
         }
     }
 
-    /// Keeps the pool filled until the node stops.
+    /// Keeps the pool filled until the node stops, or the buffer is abandoned.
     ///
     /// The task's state is in `arrivals.ended`, which draws can see too, and in the local `refused`:
     ///
@@ -171,9 +173,8 @@ impl Refill {
         let Some(max_advance) = self.stop.run_until_cancelled(self.source.max_advance()).await else { return true };
         let advance = self.demand.block_size(options.headroom, options.min_block, max_advance);
         let lacking = buffer.waiting.lacking(|| buffer.remaining());
-        // The size is fixed before the first attempt, even if demand grows during an outage. The allocators accept a
-        // repeated request number only with the same size, and refuse any other with `RequestReused`.
-        let wanted = advance.max(lacking).min(options.max_block);
+        // The size stays the same if demand grows during an outage, so that a retry gets the block whose answer was lost.
+        let mut wanted = advance.max(lacking).min(options.max_block);
         let mut pause = FIRST_PAUSE;
         let mut is_failure_logged = false;
         while !self.stop.is_cancelled() {
@@ -196,12 +197,7 @@ impl Refill {
             }
             match taken {
                 Ok(block) => {
-                    self.filler.install(block).expect("the pool has room, and the block is not larger than requested");
-                    buffer.note_answer(self.source.is_last(block, wanted));
-                    buffer.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
-                    let elapsed = self.clock.monotonic().saturating_sub(started);
-                    buffer.metrics.refill_duration.record(elapsed);
-                    log_grant(&buffer, block.len(), elapsed, is_failure_logged);
+                    self.install(block, wanted, started, is_failure_logged);
                     return true;
                 }
                 Err(NoBlock::Ended(ended)) => {
@@ -215,6 +211,13 @@ impl Refill {
                 Err(NoBlock::Throttled(wait)) => {
                     buffer.note_answer(false);
                     buffer.throttled.fetch_add(1, Ordering::Relaxed);
+                    // After a recovery, the source has few IDs to spare for hours. A smaller block that comes now is
+                    // better than a full one for which requests would wait.
+                    let needed = buffer.waiting.lacking(|| buffer.remaining()).max(options.min_block);
+                    if wanted > needed {
+                        wanted = (wanted / SHRINKS_BY).max(needed);
+                        continue;
+                    }
                     // A waiting draw gives up unless this count rises within its timeout. So ask again well before
                     // that, even if the source has named a longer delay.
                     self.stop.run_until_cancelled(sleep(wait.min(options.patience / 4))).await;
@@ -230,6 +233,19 @@ impl Refill {
             }
         }
         true
+    }
+
+    fn install(&mut self, block: IdRange, wanted: u64, started: Duration, is_failure_logged: bool) {
+        let installed = self.filler.install(block);
+        if installed == Err(InstallError::Closed) {
+            return self.done.push(BlockUse { block, used_to: block.start() });
+        }
+        installed.expect("the pool has room, and the block is not larger than requested");
+        self.buffer.note_answer(self.source.is_last(block, wanted));
+        self.buffer.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
+        let elapsed = self.clock.monotonic().saturating_sub(started);
+        self.buffer.metrics.refill_duration.record(elapsed);
+        log_grant(&self.buffer, block.len(), elapsed, is_failure_logged);
     }
 
     /// Returns whether the line was written.

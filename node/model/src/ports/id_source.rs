@@ -146,6 +146,9 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     async fn create_namespace(&self, creation: Creation, never_existed: bool)
     -> Result<(NamespaceSpec, bool), IdError>;
 
+    /// Gives up this node's reserved IDs of a namespace, if some of their counters are below `floor`.
+    fn drop_below(&self, name: &NamespaceName, floor: u64);
+
     /// Makes the IDs of a namespace available at once, after its limit or quota was raised, or its pause has ended.
     fn reopen(&self, name: &NamespaceName);
 }

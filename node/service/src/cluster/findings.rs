@@ -2,6 +2,7 @@
 //! without their waiting times: the page shows the current moment.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
@@ -86,6 +87,8 @@ pub enum Finding {
     AllocatorsOneWay(Vec<String>),
     /// The allocators are further apart than `cluster.round_trip` allows. It should be this many milliseconds.
     AllocatorsDistant(u64),
+    /// These allocators would found a second group if all their volumes were missing.
+    MayFoundAgain(Vec<String>),
     /// After a restore, new namespaces with this prefix grant no IDs until an operator sets the ID at which they begin.
     PatternPaused { prefix: NamespaceName, compact: bool },
     /// After a restore, these namespaces grant no IDs until an operator sets the ID at which each continues.
@@ -223,6 +226,7 @@ impl Overview {
         findings.extend(self.failed_allocators());
         findings.extend(one_way);
         findings.extend(self.clocks_and_disks());
+        findings.extend(self.bootstrap_flags());
         findings.extend(other_certificates);
         findings.extend(self.database.iter().flat_map(weak_spots));
         findings.extend(self.redis.clone().and_then(Result::err).map(Finding::RedisDown));
@@ -328,6 +332,15 @@ impl Overview {
         let chosen = all.filter(|member| numbers.contains(&member.node_id));
         let addresses: Vec<_> = chosen.map(|member| member.address.clone()).collect();
         if addresses.is_empty() { None } else { Some(addresses) }
+    }
+
+    /// Members on a loopback address are a trial or a test, for which the bootstrap flags are meant.
+    fn bootstrap_flags(&self) -> Option<Finding> {
+        let is_local = |address: &String| {
+            address.starts_with("localhost:") || address.parse::<SocketAddr>().is_ok_and(|it| it.ip().is_loopback())
+        };
+        let addresses = self.addresses_of(&self.condition.may_found_again)?;
+        if addresses.iter().all(is_local) { None } else { Some(Finding::MayFoundAgain(addresses)) }
     }
 
     fn failed_allocators(&self) -> Vec<Finding> {

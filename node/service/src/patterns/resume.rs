@@ -86,7 +86,10 @@ impl ManagePatterns {
 
     async fn resume_one(&self, (name, floor): &Floor) -> Result<(), IdError> {
         submit(&*self.allocator, Command::BeginNamespace { name: name.clone() }).await?;
-        submit(&*self.allocator, Command::Resume { namespace: name.clone(), floor: *floor }).await.map(drop)
+        submit(&*self.allocator, Command::Resume { namespace: name.clone(), floor: *floor }).await?;
+        self.issuer.drop_below(name, *floor);
+        self.issuer.reopen(name);
+        Ok(())
     }
 }
 

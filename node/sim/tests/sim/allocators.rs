@@ -169,6 +169,15 @@ impl AllocatorHost {
         self.history.record(&Event::Note(format!("member {node_id} stopped with an error: {why}")));
     }
 
+    /// Whether the member runs, and has applied a recovery from a loss.
+    pub(crate) fn has_recovered(&self) -> bool {
+        self.seat
+            .lock()
+            .member
+            .upgrade()
+            .is_some_and(|member| member.group().is_some_and(|group| group.recoveries() > 0))
+    }
+
     /// The current state of the member, if it is running and belongs to a cluster.
     pub(crate) fn observe(&self, with_state: bool) -> Option<Observation> {
         let member = self.seat.lock().member.upgrade()?;

@@ -38,6 +38,14 @@ pub(crate) enum Event {
     SettingRaised { field: usize, values: [u64; 2] },
     /// A node has confirmed a seed: the namespace, which nobody uses, continues above it.
     Seeded { namespace: NamespaceName, seed: u64 },
+    /// The allocators have confirmed a recovery or a floor, after which nodes must drop their IDs below `floor`.
+    Revoked { namespace: NamespaceName, floor: u64, by_recovery: bool },
+    /// A node is about to send a command, whose answer tells it of all recoveries so far.
+    Asks { process: u64 },
+    /// That command was answered.
+    Heard { process: u64 },
+    /// The faults have ended, and all nodes have reached the leader since.
+    Calm,
     /// A node issued IDs.
     Drew { process: u64, namespace: NamespaceName, range: IdRange },
     /// A node issued Snowflake IDs. `lease` is the lease of the last one.

@@ -16,7 +16,7 @@ use stint_allocator::transport::Connections;
 use stint_id_sources::raft::{RaftIdOptions, RaftIds};
 use stint_id_sources::snowflake::{SnowflakeIds, SnowflakeOptions};
 use stint_idgen::IdRange;
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{Command, NamespaceName};
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::id_source::{NamespaceSource as _, SnowflakeSource as _};
 use stint_model::ports::spawn::{BoxTask, Spawn};
@@ -114,7 +114,8 @@ impl HolderHost {
         };
         let process = self.history.next_process();
         let (tasks, connections) = (Arc::new(HolderTasks::default()), self.plan.connections());
-        let allocator: Arc<dyn Allocator> = Arc::new(allocators(&self.plan, &mut random, &connections));
+        let remote = Arc::new(allocators(&self.plan, &mut random, &connections));
+        let allocator: Arc<dyn Allocator> = Arc::clone(&remote) as _;
         let ids = self.raft_ids(&allocator, &tasks, &mut random);
         let witness = RecordingAllocator { allocator, process, history: self.history.clone() };
         let snowflakes = self.snowflake_ids(Arc::new(witness), &tasks, &mut random);
@@ -124,6 +125,8 @@ impl HolderHost {
             () = self.draw(process, &ids, random.fork()) => {}
             () = self.draw_kinds(process, &ids, random.fork()) => {}
             () = self.draw_ordered(process, &ids, random.fork()) => {}
+            () = remote.watch() => {}
+            () = self.draw_rarely(process, &ids, &remote, random.fork()) => {}
             () = self.seed(&ids, random.fork()) => {}
             () = self.make(process, &snowflakes, random.fork()) => {}
         }
@@ -214,6 +217,24 @@ impl HolderHost {
         }
     }
 
+    /// Draws a single ID now and then, each time after a command that tells the node of recoveries; never returns.
+    async fn draw_rarely(&self, process: u64, ids: &RaftIds, allocator: &RemoteAllocator, mut random: Random) {
+        if !self.plan.revocations {
+            std::future::pending::<()>().await;
+        }
+        loop {
+            self.pause(&mut random).await;
+            self.history.record(&Event::Asks { process });
+            if allocator.submit(Command::RaiseTimeline { timeline: 0 }).await.is_ok() {
+                self.history.record(&Event::Heard { process });
+            }
+            if self.issue(process, ids, &kinds::name(kinds::QUIET), 1).await {
+                self.history.record(&Event::Served { host: self.name.clone(), what: kinds::QUIET });
+            }
+            sleep(random.ms(1_000..=2_500)).await;
+        }
+    }
+
     /// Seeds one new namespace after the other, and repeats each seed until it is confirmed; never returns.
     async fn seed(&self, ids: &RaftIds, mut random: Random) {
         // These runs check other things, and some of them are long.
@@ -277,7 +298,7 @@ impl HolderTasks {
 
 impl Spawn for HolderTasks {
     #[expect(clippy::disallowed_methods, reason = "it is tracked here")]
-    fn spawn(&self, _name: &'static str, task: BoxTask) {
+    fn spawn_until(&self, _name: &'static str, _stop: CancellationToken, task: BoxTask) {
         tokio::spawn(self.tracker.track_future(task));
     }
 

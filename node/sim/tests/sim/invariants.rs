@@ -2,6 +2,7 @@
 
 mod accounting;
 mod confirmed_changes_stay;
+mod dropped_blocks_stay_unused;
 mod floor_monotonic;
 mod ids_in_order;
 mod kinds_keep_their_form;
@@ -51,6 +52,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(floor_monotonic::FloorMonotonic::default()),
         Box::new(settings_stay::SettingsStay::default()),
         Box::new(confirmed_changes_stay::ConfirmedChangesStay::default()),
+        Box::new(dropped_blocks_stay_unused::DroppedBlocksStayUnused::default()),
         Box::new(accounting::Accounting::default()),
         Box::new(one_leader_per_term::OneLeaderPerTerm::default()),
         Box::new(one_volume_per_number::OneVolumePerNumber::default()),

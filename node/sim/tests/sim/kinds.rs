@@ -18,6 +18,8 @@ pub(crate) const COMPACT: &str = "compact";
 pub(crate) const ORDERED: [&str; 2] = ["ordered-1", "ordered-2"];
 /// Namespaces with this prefix are created at their first use.
 pub(crate) const TENANTS: &str = "tenant.";
+/// Nodes issue few IDs of this namespace, so their blocks last long.
+pub(crate) const QUIET: &str = "quiet";
 /// Namespaces with this prefix get seeds, and issue no IDs.
 pub(crate) const SEEDED: &str = "seeded.";
 /// The kinds of namespaces from which a node draws IDs, round-robin.
@@ -38,7 +40,7 @@ pub(crate) fn name(text: &str) -> NamespaceName {
 }
 
 /// The commands that create these namespaces and the pattern.
-pub(crate) fn create(plan: &Plan, random: &mut Random) -> [Command; 7] {
+pub(crate) fn create(plan: &Plan, random: &mut Random) -> [Command; 8] {
     let key = ScrambleKey::from_bytes(u128::from(random.next()).to_le_bytes());
     // No window is larger than this. A former leader must have IDs left in it.
     let max_block = if plan.has_rival_leaders { 1_000 } else { random.between(5..=60) };
@@ -58,6 +60,7 @@ pub(crate) fn create(plan: &Plan, random: &mut Random) -> [Command; 7] {
         Creation::CompactCounter { name: name(COMPACT), spec }.into(),
         Command::CreateOrderedNamespace { name: name(ORDERED[0]), spec },
         Command::CreateOrderedNamespace { name: name(ORDERED[1]), spec },
+        Command::CreateNamespace { name: name(QUIET), spec },
         Command::Pattern { prefix: name(TENANTS), action },
         Command::Pattern {
             prefix: name(SEEDED),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join_all, join4};
+use futures_util::future::{join_all, join5};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply, Setting};
 use stint_idgen::snowflake::WORKERS;
@@ -23,6 +23,8 @@ use crate::random::Random;
 const CHANGED_WITHIN: Duration = Duration::from_secs(4);
 /// The number of concurrent commands.
 const AT_ONCE: usize = 100;
+/// Half of the smallest skip of a recovery.
+const SKIPPED_AT_LEAST: u64 = 1 << 27;
 /// A quota that no run reaches.
 const AMPLE_QUOTA: u64 = 1 << 48;
 
@@ -89,7 +91,8 @@ impl Operator {
         }
         self.ready.store(true, Ordering::Relaxed);
         let settings = join_all([0, 1].map(|field| self.raise_setting(&allocator, field, random.fork())));
-        join4(
+        join5(
+            self.revoke(&allocator, random.fork()),
             self.change_members(&allocator),
             self.resume(&allocator),
             self.raise_floors(&allocator, random),
@@ -143,6 +146,30 @@ impl Operator {
                 self.history.record(&Event::FloorRaised { namespace, floor });
             }
             sleep(random.ms(500..=2_500)).await;
+        }
+    }
+
+    /// Until the faults end, makes the nodes drop their blocks, by a floor or by declaring a loss.
+    async fn revoke(&self, allocator: &dyn Allocator, mut random: Random) {
+        let quiet = kinds::name(kinds::QUIET);
+        sleep(random.ms(1_000..=4_000)).await;
+        while self.plan.revocations && !self.may_resume.load(Ordering::Relaxed) {
+            let floor = self.history.end_of(&quiet).max(kinds::TENANT_IDS.start) + 1_000;
+            let plain = self.plan.namespaces.iter().map(|(name, _)| name).chain([&quiet]);
+            let skipped: Vec<_> =
+                plain.map(|name| (name.clone(), self.history.end_of(name) + SKIPPED_AT_LEAST)).collect();
+            if random.chance(30) {
+                if let Ok(Reply::Skipped) = allocator.submit(Command::Restore).await {
+                    for (namespace, floor) in skipped {
+                        self.history.record(&Event::Revoked { namespace, floor, by_recovery: true });
+                    }
+                }
+            } else if let Ok(Reply::Floor(_)) =
+                allocator.submit(Command::RaiseFloor { namespace: quiet.clone(), floor }).await
+            {
+                self.history.record(&Event::Revoked { namespace: quiet.clone(), floor, by_recovery: false });
+            }
+            sleep(random.ms(1_000..=4_000)).await;
         }
     }
 

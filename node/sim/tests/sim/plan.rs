@@ -39,6 +39,8 @@ pub(crate) struct Plan {
     pub(crate) restores: bool,
     /// Whether single members start from older copies of their disks.
     pub(crate) losses: bool,
+    /// Whether the operator declares losses that never happened, and raises floors above the nodes' blocks.
+    pub(crate) revocations: bool,
     /// The constant error of the first allocator's clock, in milliseconds. It must not affect any client.
     pub(crate) wrong_clock_ms: Option<i64>,
     /// The permanent fault of a run that checks liveness. That run has none of the plan's other faults.
@@ -99,6 +101,7 @@ impl Plan {
             power_cuts: random.chance(20),
             restores: random.chance(25),
             losses: random.chance(40),
+            revocations: random.chance(60),
             wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),
             sickness: None,
             has_rival_leaders: false,
@@ -114,6 +117,8 @@ impl Plan {
         // allocators' clocks, so these must be about right.
         plan.restores &= !plan.wild_clocks;
         plan.losses &= !plan.restores;
+        // A restore would lose what the operator was told.
+        plan.revocations &= !plan.restores && !plan.wild_clocks;
         plan
     }
 
@@ -125,13 +130,20 @@ impl Plan {
             3 => Sickness::SlowLinks(random.ms(100..=300)),
             _ => Sickness::Minority,
         });
-        Self { sickness, wild_clocks: false, workers_left: None, wrong_clock_ms: None, ..Self::draw(random) }
+        Self {
+            sickness,
+            revocations: false,
+            wild_clocks: false,
+            workers_left: None,
+            wrong_clock_ms: None,
+            ..Self::draw(random)
+        }
     }
 
     /// A plan that checks the order of IDs from windows.
     pub(crate) fn draw_for_order(random: &mut Random) -> Self {
         let chaos = Duration::from_secs(20);
-        Self { has_rival_leaders: true, chaos, workers_left: None, ..Self::draw(random) }
+        Self { has_rival_leaders: true, revocations: false, chaos, workers_left: None, ..Self::draw(random) }
     }
 
     /// A plan in which the first allocator is preferred, but keeps failing. It has few clients, because it runs long.
@@ -142,6 +154,7 @@ impl Plan {
         plan.allocators.truncate(3);
         plan.founders.retain(|node_id, _| *node_id <= 3);
         plan.holders.truncate(1);
+        plan.revocations = false;
         plan.raw_clients.clear();
         plan
     }

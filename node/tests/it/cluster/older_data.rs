@@ -10,7 +10,7 @@ use crate::support::{Client, Cluster, Program, draw, eventually, last_line, run}
 
 const HEALTHY: &str = "healthy: the group survives the loss of 1";
 /// A restore skips at least this many IDs.
-const RESTORED: u64 = 1 << 28;
+pub(super) const RESTORED: u64 = 1 << 28;
 
 async fn create_ordered(client: &Client, name: &str) {
     let created = client.post("/api/v1/namespaces", &json!({ "name": name, "ordered": true })).await;
@@ -42,19 +42,23 @@ async fn next_id(node: &Program) -> u64 {
     id.into_inner().unwrap()
 }
 
-async fn back_up(cluster: &Cluster, member: u64) {
+pub(super) async fn back_up(cluster: &Cluster, member: u64) {
     cluster.node(member).signal("STOP").await;
-    cluster.shell(&format!("cp -a {member} backup-{member}")).await;
+    in_directory(cluster, &format!("cp -a {member} backup-{member}")).await;
     cluster.node(member).signal("CONT").await;
 }
 
-async fn restore(cluster: &Cluster, member: u64) {
-    cluster.shell(&format!("rm -r {member} && cp -a backup-{member} {member}")).await;
+pub(super) async fn restore(cluster: &Cluster, member: u64) {
+    in_directory(cluster, &format!("rm -r {member} && cp -a backup-{member} {member}")).await;
 }
 
 /// Like the rollback of a volume, this leaves a directory that looks like the original.
-async fn roll_back(cluster: &Cluster, member: u64) {
-    cluster.shell(&format!("cp backup-{member}/raft/raft.* {member}/raft")).await;
+pub(super) async fn roll_back(cluster: &Cluster, member: u64) {
+    in_directory(cluster, &format!("cp backup-{member}/raft/raft.* {member}/raft")).await;
+}
+
+async fn in_directory(cluster: &Cluster, commands: &str) {
+    crate::support::shell(commands, cluster.dir.path(), &[]).await;
 }
 
 /// Flips a bit in redb's current commit slot, which the tenth byte of the file selects.

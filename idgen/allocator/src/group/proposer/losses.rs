@@ -5,7 +5,7 @@
 //! first leader proposes a small skip as a precaution, or a large one if the data is known to be a copy. The state
 //! machine computes the size of the skip from the time since the last entry.
 
-use stint_idgen::allocator::{Command, Loss};
+use stint_idgen::allocator::{Command, Loss, Witness};
 
 use super::{Answer, Failure, Proposer};
 use crate::ports::coordination::Condition;
@@ -14,7 +14,7 @@ impl Proposer {
     /// Skips IDs if this is the first command after a restore, or after all members were down.
     pub(super) async fn skip_lost_ids(&self) -> Result<(), Failure> {
         if self.must_restore() {
-            let skip = self.skip_for(Loss::Copy).await;
+            let skip = self.skip_for(Loss::Copy, None).await;
             self.skip(skip).await?;
             tracing::warn!("the allocator's data is a restored copy: IDs and codes skip far ahead");
         } else if self.may_lack_grants() {
@@ -36,12 +36,36 @@ impl Proposer {
     pub(super) fn guard_creations(&self, commands: &mut [Command]) {
         let mut follows_loss = false;
         for command in commands {
-            follows_loss |= matches!(command, Command::Recover(_) | Command::Restore | Command::Repair);
+            follows_loss |= matches!(
+                command,
+                Command::RecoverFrom { .. } | Command::Recover(_) | Command::Restore | Command::Repair
+            );
             let Some((creation, never_existed)) = command.creation() else { continue };
             follows_loss |= self.state.read(|replica| replica.state.restored_at_ms()) > 0;
             let guarded = Command::Create { creation: creation.clone(), never_existed };
             let is_readable = !self.poller.knows_older_than(guarded.entry_version());
             *command = if follows_loss && is_readable { guarded } else { creation.into() };
+        }
+    }
+
+    /// Rewrites a new floor as [`Command::RevokeBelow`] if nodes may have blocks below it, unless a member is too old.
+    /// Seeds are for unused namespaces, so they stay as they are. Nodes only read the floor of `links` in this way.
+    pub(super) fn guard_floors(&self, commands: &mut [Command]) {
+        let mut follows_grant = false;
+        for command in commands {
+            follows_grant |= matches!(command, Command::Grant { .. } | Command::GrantScrambled { .. });
+            let (Command::RaiseFloor { namespace, floor } | Command::Resume { namespace, floor }) = &*command else {
+                continue;
+            };
+            let may_have_blocks = self.state.read(|replica| {
+                let is_used = replica.state.namespace(namespace).is_some_and(|it| it.totals.granted > 0);
+                (is_used || follows_grant) && !replica.state.is_ordered(namespace) && !namespace.is_links()
+            });
+            let resume = matches!(command, Command::Resume { .. });
+            let revoking = Command::RevokeBelow { namespace: namespace.clone(), floor: *floor, resume };
+            if may_have_blocks && !self.poller.knows_older_than(revoking.entry_version()) {
+                *command = revoking;
+            }
         }
     }
 
@@ -65,11 +89,12 @@ impl Proposer {
     }
 
     /// Chooses the command that skips the IDs that lost log entries may have granted.
-    pub(in crate::group) async fn skip_for(&self, loss: Loss) -> Command {
+    pub(in crate::group) async fn skip_for(&self, loss: Loss, witness: Option<Witness>) -> Command {
         self.poller.ask().await;
         // The size of the skip grows with the age of the data. If the clocks disagree, or are behind the last entry,
         // that age may come out far too small. The skip then assumes the oldest possible data.
         let last_ms = self.state.read(|replica| replica.state.clock_ms());
+        let last_ms = if let Loss::Rollback { since_ms } = loss { since_ms.max(last_ms) } else { last_ms };
         let time = self.poller.time();
         let knows_age =
             time.is_some_and(|time| time.is_agreed && last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
@@ -80,11 +105,9 @@ impl Proposer {
         };
         // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
         // down: if that member runs an older version, it needs an upgrade to catch up.
-        match (self.poller.knows_older_than(Command::Recover(loss).entry_version()), loss) {
-            (false, _) => Command::Recover(loss),
-            (true, Loss::Copy) => Command::Restore,
-            (true, _) => Command::Repair,
-        }
+        let oldest = if loss == Loss::Copy { Command::Restore } else { Command::Repair };
+        let mut newer = [Command::RecoverFrom { loss, witness }, Command::Recover(loss)].into_iter();
+        newer.find(|command| !self.poller.knows_older_than(command.entry_version())).unwrap_or(oldest)
     }
 
     /// Whether grants may be missing from the log, because all members were down and may have been restored with older

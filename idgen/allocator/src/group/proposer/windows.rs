@@ -250,12 +250,14 @@ impl Change {
             Command::RaiseFloor { namespace, .. }
             | Command::RaiseLimit { namespace, .. }
             | Command::UpdateNamespace { name: namespace, .. }
+            | Command::RevokeBelow { namespace, .. }
             | Command::Pause { namespace }
             | Command::Resume { namespace, .. } => Some(Self::Of(namespace.clone())),
             Command::SkipAhead { .. }
             | Command::Restore
             | Command::Repair
             | Command::Recover(_)
+            | Command::RecoverFrom { .. }
             | Command::Import(_)
             | Command::Pattern {
                 action: PatternAction::RaiseFloor(_) | PatternAction::Pause | PatternAction::Resume(_),
@@ -282,6 +284,7 @@ impl Change {
             | Command::MoveEpoch { .. }
             | Command::RaiseTimeline { .. }
             | Command::AdmitMember { .. }
+            | Command::ImportFrom { .. }
             | Command::ResetTime => None,
         }
     }

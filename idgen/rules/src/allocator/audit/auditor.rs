@@ -44,6 +44,9 @@ impl Auditor {
     pub fn observe(&mut self, index: u64, entry: &Stamped, reply: &Reply) -> Option<AuditRecord> {
         let was_reset = matches!(reply, Reply::TimeReset { by_ms: 1.. });
         self.now_ms = if was_reset { entry.at_ms } else { self.now_ms.max(entry.at_ms) };
+        if let Command::RecoverFrom { witness: Some(witness), .. } = &entry.command {
+            self.now_ms = self.now_ms.max(witness.clock_ms);
+        }
         let mut violations = Vec::new();
         let event = self
             .namespace_event(&entry.command, reply, &mut violations)
@@ -136,7 +139,9 @@ impl Auditor {
                 Some(AuditEvent::Returned { grant, holder, used_to })
             }
             (
-                Command::RaiseFloor { namespace, floor: wanted } | Command::Resume { namespace, floor: wanted },
+                Command::RaiseFloor { namespace, floor: wanted }
+                | Command::Resume { namespace, floor: wanted }
+                | Command::RevokeBelow { namespace, floor: wanted, .. },
                 &Reply::Floor(floor),
             ) => {
                 if !namespaces.is_new_floor(namespace, floor) && floor >= *wanted {

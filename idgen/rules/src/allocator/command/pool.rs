@@ -44,6 +44,14 @@ pub enum PoolAction {
         /// The lease.
         lease: LeaseId,
     },
+    /// Ends the time after a loss in which the pool leases nothing to services.
+    Resume,
+}
+
+impl PoolAction {
+    /// The request number of a lease for a service, by which it differs from a node's. The holder of such a lease sends
+    /// only this one request.
+    pub const SERVICE_REQUEST: u64 = u64::MAX;
 }
 
 impl Command {

@@ -65,13 +65,16 @@ impl State {
             | Command::RaiseFloor { namespace: name, .. }
             | Command::RaiseLimit { namespace: name, .. }
             | Command::Pause { namespace: name }
+            | Command::RevokeBelow { namespace: name, .. }
             | Command::Resume { namespace: name, .. } => return self.doubt_namespace(name, doubts),
             Command::Pattern { prefix, .. } => return self.doubt_pattern(prefix, doubts),
             Command::Pool { name, action: PoolAction::Create(_) | PoolAction::Resize(_) } => {
                 format!("a change of the pool {name}")
             }
             Command::MoveEpoch { .. } => "a change of the Snowflake epoch".to_owned(),
-            Command::Restore | Command::Repair | Command::Recover(_) => "a repair or recovery".to_owned(),
+            Command::Restore | Command::Repair | Command::Recover(_) | Command::RecoverFrom { .. } => {
+                "a repair or recovery".to_owned()
+            }
             Command::ResetTime => "a reset of the time".to_owned(),
             _ => return,
         };

@@ -22,6 +22,9 @@ pub const MAX_POOLS: u32 = 256;
 /// which a node retries. If a request is forgotten too early, its retry leases a second worker ID.
 const MAX_POOL_HOLDERS: usize = 256;
 
+/// How long a pool leases nothing to services after a loss: the default length of their leases.
+const SERVICES_WAIT_MS: u64 = 10 * 60 * 1_000;
+
 /// All pools and the epoch, for display.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -103,6 +106,25 @@ impl State {
         matches!(command, Command::Pool { .. } | Command::MoveEpoch { .. }) && self.pools == Pools::default()
     }
 
+    /// The refusal of a service's request for a lease, shortly after a loss. Only the leader checks this.
+    ///
+    /// The state may have lost the leases of services that are still running, and would lease their worker IDs again.
+    /// Nodes' leases are short, so they only begin a minute later.
+    pub fn refuse_lease(&self, command: &Command, now_ms: u64) -> Option<Refusal> {
+        let until_ms = self.restores.at_ms.saturating_add(SERVICES_WAIT_MS);
+        if self.generation() == 0 || now_ms.max(self.clock_ms) >= until_ms {
+            return None;
+        }
+        let (pool, PoolAction::Lease { request, .. }) = command.pool_action()? else { return None };
+        let is_for_service = if pool.is_snowflake() {
+            request == PoolAction::SERVICE_REQUEST
+        } else {
+            self.pools.others.contains_key(&pool)
+        };
+        let is_resumed = self.notices.resumed_pools.get(&pool) == Some(&self.generation());
+        if is_for_service && !is_resumed { Some(Refusal::LeasesWait { pool, until_ms }) } else { None }
+    }
+
     /// The name, worker IDs and leases of each pool.
     pub(in crate::allocator) fn all_pools(&self) -> impl Iterator<Item = (NamespaceName, WorkerRange, &Workers)> {
         let snowflake = (NamespaceName::snowflake(), self.pools.snowflake.unwrap_or_default(), &self.workers);
@@ -133,6 +155,10 @@ impl State {
                 workers.renew(context, holder, (worker, lease), duration_ms)
             }
             PoolAction::Release { holder, worker, lease } => workers.release(now_ms, holder, (worker, lease)),
+            PoolAction::Resume => {
+                self.notices.resumed_pools.insert(name, self.generation());
+                Ok(Reply::Pool { created: false })
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Continues safely after a part of the log was lost, or after the clock was far ahead.
 //!
-//! When the leader learns of a loss, it commits `Recover`. The lost entries may have granted IDs, so each namespace
+//! When the leader learns of a loss, it commits `RecoverFrom`. The lost entries may have granted IDs, so each namespace
 //! raises its floor by more than it can have granted in that time (`skips`). A namespace that is too small for that, or
 //! whose kind forbids skipping, is paused instead, and refuses requests.
 //!
@@ -12,11 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::State;
+use super::holders::bounded_label;
 use super::imports::Import;
+use super::notices::{NoticedRollback, Notices};
 use super::skips::SkipSize;
 use super::workers::MAX_WAIT_MS;
 use crate::allocator::stamp::MAX_DRIFT_MS;
-use crate::allocator::{Loss, NamespaceName, Refusal, Reply};
+use crate::allocator::{Loss, NamespaceName, Refusal, Reply, Witness};
 
 /// What restores, imports, raised limits and clock resets leave behind. Snapshots before version 6 don't have it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,9 +50,16 @@ impl State {
         self.restores.at_ms
     }
 
+    /// How many IDs all restores, repairs and imports have skipped. Each of them raises this number, whatever the clocks
+    /// say, so it tells which of two states has recovered later. It is 0 before the first one.
+    pub const fn generation(&self) -> u64 {
+        self.restores.skipped.saturating_add(self.restores.repaired)
+    }
+
     /// The highest version of log entries whose features this state uses. All members can therefore read that version.
     pub fn used_entry_version(&self) -> u8 {
         match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
+            _ if self.notices != Notices::default() => 11,
             _ if !self.compact.is_empty() => 10,
             _ if self.has_shapes_or_patterns() => 8,
             (false, _) => 7,
@@ -112,6 +121,24 @@ impl State {
             self.delay_leases();
         }
         Reply::Skipped
+    }
+
+    /// Like [`Self::recover`], but also delays leases, and records a rollback that a witness has revealed.
+    pub(super) fn recover_from(&mut self, last_ms: u64, loss: Loss, witness: Option<&Witness>) -> Reply {
+        if let Some(Witness { clock_ms, api_key }) = witness {
+            // If the clocks were rolled back with the disks, the group has leased this very time before. Its time
+            // returns to where the witness saw it, so that new leases begin after the lost Snowflake IDs.
+            if *clock_ms > self.clock_ms {
+                self.end_all_leases();
+                self.clock_ms = *clock_ms;
+            }
+            let lost_since_ms =
+                if let Loss::Rollback { since_ms: since_ms @ 1.. } = loss { Some(since_ms) } else { None };
+            let api_key = api_key.as_deref().map(bounded_label);
+            self.notices.rollback = Some(NoticedRollback { lost_since_ms, at_ms: self.clock_ms, api_key });
+        }
+        self.delay_leases();
+        self.recover(last_ms, loss)
     }
 
     /// Delays the start of new worker leases by a minute. Nodes may hold leases that the state has lost, and those

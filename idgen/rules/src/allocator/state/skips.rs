@@ -11,7 +11,7 @@
 //! - **A repair** also skips as much as the restore of the oldest possible backup would.
 //!
 //! Skipped IDs are gaps, and don't count against quotas. For a restore or a repair, the leader normally commits
-//! `Recover`, which `recovery` applies with the sizes from this file. [`State::restore`] and [`State::repair`] apply
+//! `RecoverFrom`, which `recovery` applies with the sizes from this file. [`State::restore`] and [`State::repair`] apply
 //! the older commands, which stored logs and groups with an older member still use.
 
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::State;
 use super::namespaces::Namespace;
-use crate::allocator::{NamespaceName, Reply};
+use crate::allocator::{Loss, NamespaceName, Reply};
 
 /// IDs skipped for each millisecond since the last log entry. After a volume was rolled back to a snapshot, no ID is
 /// repeated, provided that nodes reserved at most a thousand IDs for each second. One block can be far more.
@@ -57,7 +57,7 @@ const LONGEST_RESTORED_MS: u64 = 36_500 * DAY_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// 2026-01-01T00:00:00Z. No copy of an allocator's data is older.
-const OLDEST_COPY_MS: u64 = 1_767_225_600_000;
+pub const OLDEST_COPY_MS: u64 = 1_767_225_600_000;
 
 /// The IDs that all restores have skipped in a namespace that isn't `links`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,6 +82,18 @@ impl SkipSize {
     /// How many IDs may have been granted since a backup of this age was made.
     pub(super) fn of_age(age_ms: u64) -> Self {
         Self { ids: forgotten_ids(age_ms, true), links: forgotten_links(age_ms, true) }
+    }
+}
+
+impl Loss {
+    /// How many IDs a recovery at `now_ms` skips at least, in each namespace other than `links`.
+    pub fn skipped_ids(self, now_ms: u64) -> u64 {
+        let since_ms = match self {
+            Self::Copy => now_ms,
+            Self::Unknown | Self::Rollback { since_ms: 0 } => OLDEST_COPY_MS,
+            Self::Rollback { since_ms } => since_ms,
+        };
+        forgotten_ids(now_ms.saturating_sub(since_ms), true)
     }
 }
 

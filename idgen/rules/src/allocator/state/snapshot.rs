@@ -6,14 +6,16 @@
 mod v1;
 
 use super::holders::label_is_bounded;
-use super::{MAX_NAMESPACES, MAX_WORKER_HOLDERS, Pools, Recovery, Restores, State};
+use super::{MAX_NAMESPACES, MAX_WORKER_HOLDERS, Notices, Pools, Recovery, Restores, State};
 use crate::allocator::Reply;
 use crate::allocator::wire::{self, DecodeError};
 use v1::StateV1;
 
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
-const STATE_VERSION: u8 = 8;
+const STATE_VERSION: u8 = 9;
 
+/// The snapshot version written while there are no [`Notices`], so that older members can read it.
+const UNNOTICED_VERSION: u8 = 8;
 /// The snapshot version written while no namespace or pattern is compact (never skips IDs), so that older members can
 /// read it.
 const UNCOMPACT_VERSION: u8 = 7;
@@ -32,9 +34,11 @@ const UNORDERED_VERSION: u8 = 2;
 impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
     pub fn encode(&self) -> Vec<u8> {
-        let Self { ordered, restores, pools, recovery, shaped, patterns, compact, .. } = self;
-        if !compact.is_empty() {
-            wire::encode(STATE_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns, compact))
+        let Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, .. } = self;
+        if *notices != Notices::default() {
+            wire::encode(STATE_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns, compact, notices))
+        } else if !compact.is_empty() {
+            wire::encode(UNNOTICED_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns, compact))
         } else if self.has_shapes_or_patterns() {
             wire::encode(UNCOMPACT_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns))
         } else if self.recovery != Recovery::default() {
@@ -79,6 +83,11 @@ impl State {
                     let (state, ordered, restores, pools, recovery, shaped, patterns) = wire::decode_body(body)?;
                     Self { ordered, restores, pools, recovery, shaped, patterns, ..state }
                 }
+                STATE_VERSION => {
+                    let (state, ordered, restores, pools, recovery, shaped, patterns, compact, notices) =
+                        wire::decode_body(body)?;
+                    Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, ..state }
+                }
                 _ => {
                     let (state, ordered, restores, pools, recovery, shaped, patterns, compact) =
                         wire::decode_body(body)?;
@@ -117,6 +126,7 @@ impl State {
         self.check_shapes()?;
         self.check_patterns()?;
         self.check_compact()?;
+        self.check_notices()?;
         let latest_ms = self.clock_ms.max(self.recovery.leased_at_ms);
         self.workers.check(latest_ms, MAX_WORKER_HOLDERS)?;
         self.pools.check(latest_ms)?;

@@ -48,6 +48,10 @@ pub(crate) struct UpdatePoolRequest {
     /// Only for `snowflake`: the epoch of the IDs that nodes issue, in Unix milliseconds. It can only move earlier, back
     /// to the year 2000.
     epoch_ms: Option<u64>,
+    /// After a loss of data, services get no leases for ten minutes. This ends the wait. First stop all services that may
+    /// still have a lease of this pool.
+    #[serde(default)]
+    resume: bool,
 }
 
 /// A pool of worker IDs.
@@ -224,10 +228,10 @@ pub(crate) async fn update_pool(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     name: Result<Path<NamespaceName>, PathRejection>,
-    JsonBody(UpdatePoolRequest { first, size, epoch_ms }): JsonBody<UpdatePoolRequest>,
+    JsonBody(UpdatePoolRequest { first, size, epoch_ms, resume }): JsonBody<UpdatePoolRequest>,
 ) -> Result<Json<PoolResponse>, Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    Ok(Json(api.pools.change(&admin, &named(name)?, PoolChange { first, size, epoch_ms }).await?.into()))
+    Ok(Json(api.pools.change(&admin, &named(name)?, PoolChange { first, size, epoch_ms, resume }).await?.into()))
 }
 
 /// The pool that the path names.

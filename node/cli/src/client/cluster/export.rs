@@ -12,11 +12,13 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use stint_idgen::allocator::Doubts;
-use stint_model::ports::coordination::{Allocator, GroupExport, Listed};
+use stint_idgen::allocator::{Doubts, Reply, Stamped, State};
+use stint_model::ports::clock::{Clock as _, SystemClock};
+use stint_model::ports::coordination::{Allocator, Condition, GroupExport, Listed};
 use stint_model::ports::id_source::submit;
+use stint_model::ports::recovery::outcomes;
 
-use super::layout;
+use super::{layout, recovery};
 use crate::client::atomic_file::AtomicFile;
 use crate::client::table::printable;
 use crate::client::{Console, GroupAccess};
@@ -81,7 +83,7 @@ pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Cons
         running.is_empty(),
         "the exported group still answers at {running}; stop all its members, or both groups grant the same IDs"
     );
-    for command in export.state.import_commands() {
+    for command in export.import_commands() {
         submit(allocators, command).await.context("the import failed")?;
     }
     console.note(format_args!("imported {}; never start that group again", describe(&export)?));
@@ -94,8 +96,27 @@ pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Cons
     Ok(())
 }
 
+/// `stint cluster import --dry-run`: imports the export into an empty state in this process, and prints the result.
+pub(in crate::client) fn rehearse_import(path: &Path, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let failed = || format!("can't import {}", path.display());
+    let export = read(path).with_context(failed)?;
+    let at_ms = SystemClock.unix_ms();
+    let mut state = State::default();
+    for command in export.import_commands() {
+        if let Reply::Refused(refusal) = state.apply(&Stamped { at_ms, command }) {
+            return Err(refusal).with_context(failed);
+        }
+    }
+    let namespaces = Listed::All.among(&state);
+    let mut condition = Condition::default();
+    condition.describe(&state, &namespaces);
+    recovery::print(&outcomes(&export.state.floors(), &namespaces, &condition), console)?;
+    console.note(format_args!("dry run, so nothing was imported; the file has {}", describe(&export)?));
+    Ok(())
+}
+
 fn note_doubts(Doubts { paused, left_out, .. }: &Doubts, console: &mut Console<'_>) {
-    let list = |texts: &BTreeSet<String>| printable(&Vec::from_iter(texts.iter().cloned()).join(", "));
+    let list = |texts: &BTreeSet<String>| printable(&texts.iter().cloned().collect::<Vec<_>>().join(", "));
     if !paused.is_empty() {
         console.note(format_args!(
             "paused in the export, because the member doesn't know whether a change was confirmed: {}",
@@ -110,7 +131,7 @@ fn note_doubts(Doubts { paused, left_out, .. }: &Doubts, console: &mut Console<'
     }
 }
 
-fn allocators(access: &GroupAccess) -> anyhow::Result<&dyn Allocator> {
+pub(super) fn allocators(access: &GroupAccess) -> anyhow::Result<&dyn Allocator> {
     match access {
         GroupAccess::Allocators(allocators) => Ok(&**allocators),
         GroupAccess::Server(_) => bail!(

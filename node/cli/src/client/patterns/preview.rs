@@ -70,6 +70,12 @@ pub(super) async fn check(
             .note(format_args!("dry run, so nothing was changed; namespaces in the file: {all}, of which new: {new}"));
     } else if !(warnings.is_empty() && altered.is_empty()) && console.can_ask() {
         ensure!(console.confirm("With a wrong file, IDs repeat. Resume?").await?, "nothing was changed");
+    } else {
+        ensure!(
+            preview.too_low.is_empty(),
+            "nothing was changed, because IDs would repeat if the file is old; write it again, or, if those tenants' \
+             last rows were deleted, run this command in a terminal"
+        );
     }
     Ok(())
 }

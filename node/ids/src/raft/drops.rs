@@ -1,0 +1,135 @@
+//! Drops the blocks that this node must no longer use, together with the requests for blocks that are on their way.
+//!
+//! After a loss, the allocators may have granted a block that somebody had before. Their recovery skips ahead, but that
+//! doesn't reach a node's memory. So each draw compares the allocators' count of recoveries with that of its pool, and
+//! an outdated pool is replaced as a whole. The new one has a new holder and no measured rate, so its first blocks are
+//! small, as the allocators' rate limit then demands.
+//!
+//! An operator's new floor drops the pool of that namespace, if it has lower IDs. The node that answers the operator
+//! does that at once. The others learn of the floor in the background.
+//!
+//! **Invariant: once a node has heard of a recovery, it issues no ID of a block that it requested before.**
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join;
+use stint_idgen::allocator::NamespaceName;
+use stint_model::ports::id_source::NamespaceSource as _;
+use tokio::time::sleep;
+
+use super::holder::Holder;
+use super::pool::NamespacePool;
+use super::{Context, RaftIds, start_buffer};
+use crate::supply::IdBuffer;
+
+/// How often the task looks at what the client of the allocators has learned. That client asks once a second.
+const INTERVAL: Duration = Duration::from_millis(250);
+
+/// The reserved link keys.
+#[derive(Debug)]
+pub(super) struct LinkKeys {
+    buffer: Arc<IdBuffer>,
+    /// The count of recoveries when the buffer started.
+    recoveries: u64,
+}
+
+impl LinkKeys {
+    pub(super) fn start(context: &Arc<Context>) -> Self {
+        let recoveries = context.allocator.recoveries();
+        let holder = Holder::new(NamespaceName::links(), None, None, false, Arc::clone(context));
+        Self { buffer: start_buffer(NamespaceName::links(), holder, context), recoveries }
+    }
+
+    /// The buffer, which is replaced after a recovery.
+    pub(super) fn current(&mut self, context: &Arc<Context>) -> &Arc<IdBuffer> {
+        if self.recoveries != context.allocator.recoveries() {
+            self.buffer.abandon();
+            *self = Self::start(context);
+        }
+        &self.buffer
+    }
+}
+
+impl RaftIds {
+    /// Drops pools after recoveries and new floors, and replaces them; never returns.
+    pub(super) async fn follow_allocators(&self) {
+        // A replacement can wait for seconds if the allocators fail, which mustn't delay the next drop.
+        let replacing = async {
+            loop {
+                sleep(INTERVAL).await;
+                self.replace_dropped().await;
+            }
+        };
+        join(self.keep_dropping(), replacing).await;
+    }
+
+    async fn keep_dropping(&self) {
+        let allocator = &self.context.allocator;
+        let mut recoveries = allocator.recoveries();
+        let mut revocations = 0;
+        loop {
+            sleep(INTERVAL).await;
+            if recoveries != allocator.recoveries() {
+                recoveries = allocator.recoveries();
+                // A rollback may have set this count back, and it may reach its old value again.
+                revocations = 0;
+                self.drop_outdated();
+            }
+            if revocations != allocator.revocations()
+                && let Ok(revoked) = allocator.revoked_floors().await
+            {
+                revocations = revoked.changes;
+                for (name, floor) in &revoked.floors {
+                    self.drop_pool_below(name, *floor);
+                }
+            }
+        }
+    }
+
+    fn drop_outdated(&self) {
+        drop(self.links());
+        let mut pools: Vec<_> =
+            self.others.read().iter().map(|(name, pool)| (name.clone(), Arc::clone(pool))).collect();
+        // The simulation needs the same order in each run.
+        pools.sort_by(|(a, _), (b, _)| a.cmp(b));
+        for (name, pool) in pools.iter().filter(|(_, pool)| pool.is_outdated()) {
+            self.drop_pool(name, pool);
+        }
+    }
+
+    /// Drops the pool of a namespace if it may issue a counter below `floor`.
+    pub(super) fn drop_pool_below(&self, name: &NamespaceName, floor: u64) {
+        let pool = self.others.read().get(name).cloned();
+        if let Some(pool) = pool.filter(|pool| pool.may_issue_below(floor)) {
+            tracing::debug!(namespace = %name, floor, "dropped the reserved IDs, because some are below the new floor");
+            self.drop_pool(name, &pool);
+        }
+    }
+
+    /// Several requests can find the same pool outdated, and the first may already have started a new one. So this
+    /// removes only that very pool.
+    pub(super) fn drop_pool(&self, name: &NamespaceName, pool: &Arc<NamespacePool>) {
+        if let Some(buffer) = pool.buffer() {
+            buffer.abandon();
+        }
+        let mut others = self.others.write();
+        if others.get(name).is_some_and(|current| Arc::ptr_eq(current, pool)) {
+            others.remove(name);
+            if pool.buffer().is_some() && pool.is_worth_replacing(name) {
+                self.dropped.lock().insert(name.clone());
+            }
+        }
+    }
+
+    /// Reserves IDs of the dropped namespaces again, so that an idle node can still take over in an outage.
+    async fn replace_dropped(&self) {
+        let next = || self.dropped.lock().first().cloned();
+        while let Some(name) = next() {
+            if self.warm_up(&name).await.is_err_and(|error| error.retryable()) {
+                return;
+            }
+            self.dropped.lock().remove(&name);
+        }
+    }
+}
