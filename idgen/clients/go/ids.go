@@ -27,11 +27,14 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 )
+
+const version = "0.1.15"
 
 const (
 	digits = "0123456789abcdefghjkmnpqrstvwxyz" // Crockford's Base32: no i, l, o and u
@@ -52,7 +55,11 @@ const (
 	reservedSlots = 4
 	// How long a connection is reused. Some proxies close theirs after 5 seconds.
 	maxIdle = 4 * time.Second
+	// With 120 characters each, they fit into a header of 4 KiB.
+	maxTokens = 32
 )
+
+var validToken = regexp.MustCompile(`^[A-Za-z0-9_-]{1,120}$`)
 
 // A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
 var tooFewLeft = map[string]bool{
@@ -145,13 +152,14 @@ type IDs struct {
 	failure      error // of all servers, since IDs last arrived
 }
 
-// cluster is what all namespaces of a client share: the servers, and the slots for requests.
+// cluster is what all namespaces of a client share: the servers, the slots for requests, and the witness tokens.
 type cluster struct {
 	slots           chan struct{}     // has an element for each slot in use
 	unreservedSlots chan struct{}     // a namespace without ranges first needs one of these
 	transport       http.RoundTripper // nil means http.DefaultTransport
-	mutex           sync.Mutex        // guards the fields of the servers
+	mutex           sync.Mutex        // guards the tokens and the fields of the servers
 	servers         []*server         // in random order
+	tokens          []string          // the oldest first; replaced and never changed, because requests share it
 }
 
 // server is what all namespaces of a client know about a server.
@@ -518,7 +526,7 @@ func (ids *IDs) request(count, needed int) {
 		if next == nil {
 			continue
 		}
-		ranges, retryAfter, err := ids.post(next.server, asked)
+		ranges, retryAfter, err := ids.post(next.server, asked, ids.cluster.currentTokens())
 		ids.cluster.record(next.server, ids.hasRanges, began, err)
 		refused, isRefused := err.(*RefusedError)
 		isConflict := isRefused && refused.Status == http.StatusConflict
@@ -634,7 +642,7 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 }
 
 // post requests IDs from one server. After an error, don't ask it again before the returned time has passed.
-func (ids *IDs) post(to *server, count int) ([]idRange, time.Duration, error) {
+func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Duration, error) {
 	url := to.url
 	ctx, cancel := context.WithTimeout(ids.closing, ids.config.Timeout)
 	defer cancel()
@@ -653,6 +661,10 @@ func (ids *IDs) post(to *server, count int) ([]idRange, time.Duration, error) {
 	request.Close = to.pool == nil
 	request.Header.Set("Authorization", "Bearer "+ids.key())
 	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "stint-ids-go/"+version)
+	if len(tokens) > 0 {
+		request.Header.Set("Stint-Witness", strings.Join(tokens, ","))
+	}
 	response, err := to.http.Do(request)
 	var text []byte
 	if err == nil {
@@ -669,12 +681,17 @@ func (ids *IDs) post(to *server, count int) ([]idRange, time.Duration, error) {
 		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", url)
 	}
 	status := response.StatusCode
+	if len(tokens) > 0 && (status == 400 || status == 431) { // A proxy may refuse the header.
+		ids.cluster.disconnect(to)
+		return ids.post(to, count, nil)
+	}
 	var answer issuedIDs
 	if status == http.StatusOK && json.Unmarshal(text, &answer) == nil {
 		if answer.Namespace != nil && *answer.Namespace != ids.config.Namespace {
 			return nil, 0, fmt.Errorf("%s: %s", url, misdirected)
 		}
 		if ranges := read(answer); len(ranges) > 0 {
+			ids.cluster.renewTokens(tokens, tokensOf(response.Header))
 			return ranges, 0, nil
 		}
 	}
@@ -793,6 +810,52 @@ func (c *cluster) record(asked *server, hasRanges bool, began time.Time, err err
 	if err == nil {
 		asked.issued = later(asked.issued, began)
 	}
+}
+
+func (c *cluster) currentTokens() []string {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	return c.tokens
+}
+
+// renewTokens keeps the tokens by which Stint notices a rollback. An answer replaces only those that its server has
+// seen.
+func (c *cluster) renewTokens(sent, received []string) {
+	if len(received) == 0 {
+		return
+	}
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	var all []string
+	for _, token := range c.tokens {
+		if !contains(sent, token) && !contains(received, token) {
+			all = append(all, token)
+		}
+	}
+	if all = append(all, received...); len(all) > maxTokens {
+		all = all[len(all)-maxTokens:]
+	}
+	c.tokens = all
+}
+
+// tokensOf returns each valid token of an answer once.
+func tokensOf(header http.Header) (tokens []string) {
+	seen := map[string]bool{}
+	for _, value := range strings.Split(strings.Join(header.Values("Stint-Witness"), ","), ",") {
+		if token := strings.Trim(value, " \t"); validToken.MatchString(token) && !seen[token] {
+			tokens, seen[token] = append(tokens, token), true
+		}
+	}
+	return tokens
+}
+
+func contains(tokens []string, token string) bool {
+	for _, each := range tokens {
+		if each == token {
+			return true
+		}
+	}
+	return false
 }
 
 // disconnect closes the idle connections to a server.

@@ -13,6 +13,7 @@ import { readFileSync } from 'node:fs';
 import { Agent, request } from 'node:https';
 import { createSecureContext } from 'node:tls';
 
+const VERSION = '0.1.15';
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const REFUSALS = 16;
@@ -30,6 +31,8 @@ const SLOTS = 16;
 // Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
 const RESERVED_SLOTS = 4;
 const MAX_IDLE = 4_000; // milliseconds for which a connection is reused; some proxies close theirs after 5 s
+const MAX_TOKENS = 32; // With 120 characters each, they fit into a header of 4 KiB.
+const TOKEN = /^[ \t]*([A-Za-z0-9_-]{1,120})[ \t]*$/;
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
 const MISDIRECTED = 'the answer is for another namespace: check the proxy';
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
@@ -131,12 +134,14 @@ class Slots {
   }
 }
 
-/** What all namespaces of a client share: the servers, and the slots for requests. */
+/** What all namespaces of a client share: the servers, the slots for requests, and the witness tokens. */
 class Cluster {
   /** @type {Server[]} in random order */
   servers = [];
   slots = new Slots(SLOTS);
   unreservedSlots = new Slots(SLOTS - RESERVED_SLOTS); // A namespace without ranges first needs one of these.
+  /** @type {string[]} the oldest first; replaced and never changed, because requests remember what they sent */
+  tokens = [];
 
   /**
    * @param {string | readonly string[]} urls
@@ -170,6 +175,19 @@ class Cluster {
     if (due.get(best) > now) return undefined;
     best.requests[hasRanges] += 1;
     return best;
+  }
+
+  /**
+   * Stint notices a rollback by these tokens. An answer replaces only those that its server has seen.
+   *
+   * @param {string[]} sent the tokens of the request
+   * @param {string} header all lines of the answer's `Stint-Witness`
+   */
+  renewTokens(sent, header) {
+    const received = new Set(header.split(',').flatMap((value) => TOKEN.exec(value)?.[1] ?? []));
+    if (received.size === 0) return;
+    const kept = this.tokens.filter((token) => !sent.includes(token) && !received.has(token));
+    this.tokens = [...kept, ...received].slice(-MAX_TOKENS);
   }
 }
 
@@ -231,7 +249,11 @@ export class Ids {
       this.#refusal = [401, 'unauthorized', INVALID_KEY];
       this.#refusedUntil = Infinity;
     }
-    this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json' };
+    this.#headers = {
+      Authorization: `Bearer ${this.#key}`,
+      'Content-Type': 'application/json',
+      'User-Agent': `stint-ids-javascript/${VERSION}`, // A browser's `fetch` may drop it, without an error.
+    };
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
@@ -390,11 +412,12 @@ export class Ids {
       let status;
       let refusal;
       try {
-        const answer = await this.#post(server, asked);
+        const answer = await this.#post(server, asked, this.#cluster.tokens);
         status = answer.status;
         const body = status === 200 && !this.#isMisdirected(answer.body) ? answer.body : {};
         ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
+          this.#cluster.renewTokens(answer.sent, answer.witness);
           this.#failures.clear();
           for (const [place, call] of calls.entries()) {
             call.id = ranges[place].next;
@@ -497,15 +520,16 @@ export class Ids {
     this.#wake();
   }
 
-  async #post(server, count) {
+  async #post(server, count, tokens) {
     // Programs may have given `fetch` a proxy or authorities, so it stays the default.
     const send = server.agent ? fetchWith(server.agent) : fetch;
     const isReused = server.agent || (server.url.protocol === 'https:' && !server.hasFailed);
+    const headers = tokens.length > 0 ? { ...this.#headers, 'Stint-Witness': tokens.join(',') } : this.#headers;
     const post = () =>
       send(server.url, {
         method: 'POST',
         // Next.js answers a request from its cache if it looks like an earlier one, even a POST with `no-store`.
-        headers: { ...this.#headers, ...(isReused ? {} : closingHeaders), 'X-Request-Id': randomUUID() },
+        headers: { ...headers, ...(isReused ? {} : closingHeaders), 'X-Request-Id': randomUUID() },
         next: { internal: true }, // Otherwise Next.js keeps a file for each request.
         body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
         redirect: 'manual',
@@ -518,6 +542,10 @@ export class Ids {
       return post();
     });
     const text = await readText(answer.body ?? []);
+    if (tokens.length > 0 && [400, 431].includes(answer.status) && !this.#isClosed) {
+      server.disconnect();
+      return this.#post(server, count, []); // A proxy may refuse the header.
+    }
     let body;
     try {
       // As JSON numbers, large IDs would lose digits.
@@ -527,7 +555,8 @@ export class Ids {
     }
     // Maintenance pages often say an hour, but end earlier.
     const retryAfter = Math.min(Number(answer.headers.get('Retry-After')) || 0, 60) * 1_000;
-    return { status: answer.status, retryAfter, body };
+    const witness = answer.headers.get('Stint-Witness') ?? '';
+    return { status: answer.status, retryAfter, body, sent: tokens, witness };
   }
 
   /** Waits until something changes, at most `ms`. In the background, this doesn't keep the process running. */

@@ -26,11 +26,13 @@ import socket
 import ssl
 import threading
 import time
+import types
 import urllib.parse
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, NoReturn
 
+_VERSION = "0.1.15"
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
 # One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 _REFUSALS = 16
@@ -48,6 +50,8 @@ _RESERVED_SLOTS = 4
 _PAUSE_AFTER_CRASH = 0.1  # seconds; without it, a lasting lack of memory would start threads in a loop
 _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
 _MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
+_MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
+_TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
@@ -78,6 +82,14 @@ class Status(NamedTuple):
     failure: str | None  # each server's last error since IDs last arrived, without the key
 
 
+class _Answer(NamedTuple):
+    status: int
+    retry_after: int
+    fields: dict[str, Any]  # empty unless the body is a JSON object
+    sent: tuple[str, ...]  # the tokens of its request
+    tokens: list[str]  # the valid ones that it carries
+
+
 class _NotCopied(dict):  # type: ignore[type-arg]  # Python 3.8 can't subclass `dict[…]`.
     """A dict that `pickle` and `deepcopy` replace by an empty one. Two copies of a reserved ID would both issue it."""
 
@@ -88,7 +100,7 @@ class _NotCopied(dict):  # type: ignore[type-arg]  # Python 3.8 can't subclass `
 class Ids:
     """Issues the IDs of one namespace. Share one object between all threads and event loops.
 
-    A copy made by `pickle` or `deepcopy` has the same settings and API key, and reserves its own IDs.
+    A copy made by `pickle` or `deepcopy` has the same settings, API key and witness tokens, and reserves its own IDs.
     """
 
     def __init__(
@@ -122,7 +134,13 @@ class Ids:
         self._is_closed = False
         # By process. The namespaces of a `Client` share this.
         self._clusters: dict[tuple[int, int], _Cluster] = _NotCopied()
+        # They share this too, but a fork and a copy keep it. The tuple is only replaced, so reading needs no lock.
+        self._witness = types.SimpleNamespace(tokens=())
         self._use(namespace)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        self._witness = types.SimpleNamespace(tokens=())  # An older release's pickle has none.
+        vars(self).update(state)
 
     def _use(self, namespace: str) -> None:
         self._namespace = namespace
@@ -343,6 +361,7 @@ class _Cluster:
         self.servers = [_Server(url) for url in set(ids._servers)]
         random.shuffle(self.servers)
         self.timeout, self.authorities = ids._timeout, ids._authorities
+        self.witness = ids._witness
         self.lock = threading.Lock()
         self.slots = _Slots(_SLOTS)
         self.unreserved_slots = _Slots(_SLOTS - _RESERVED_SLOTS)  # A namespace without ranges first needs one of these.
@@ -377,6 +396,13 @@ class _Cluster:
                 server.unanswered = max(server.unanswered, began)
             if has_ids:
                 server.issued = max(server.issued, began)
+
+    def renew_tokens(self, answer: _Answer) -> None:
+        """Stint notices a rollback by these tokens. An answer replaces only those that its server has seen."""
+        if answer.tokens:
+            with self.lock:
+                kept = [token for token in self.witness.tokens if token not in (*answer.sent, *answer.tokens)]
+                self.witness.tokens = (*kept, *dict.fromkeys(answer.tokens))[-_MAX_TOKENS:]
 
     def connect(self, server: _Server) -> http.client.HTTPConnection:
         if connection := server.take_connection():
@@ -603,13 +629,14 @@ class _Reserved:
                 continue
             status, retry_after, is_refusal = 0, 0, False
             try:
-                status, retry_after, answer = self.post(server, asked)
-                if status == 200 and not self.is_misdirected(answer):
+                answer = self.post(server, asked, self.cluster.witness.tokens)
+                status, retry_after = answer.status, answer.retry_after
+                if status == 200 and not self.is_misdirected(answer.fields):
                     expires = time.monotonic() + self.ids._max_age
-                    ranges = _singles(answer, asked) if calls else _ranges(answer, expires)
+                    ranges = _singles(answer.fields, asked) if calls else _ranges(answer.fields, expires)
                 if ranges:
                     break
-                problem = self.problem(status, answer)
+                problem = self.problem(status, answer.fields)
                 if problem[:2] == (409, "ids-not-reservable") and not self.is_on_demand:
                     self.is_on_demand = True
                     continue
@@ -636,6 +663,8 @@ class _Reserved:
             if not is_refusal or refusals[server] > needed:
                 self.due[server] += max(retry_after, pause * random.uniform(0.5, 1))
                 pause = min(pause * 2, 1)
+        if ranges:
+            self.cluster.renew_tokens(answer)
         self.release_slot()
         self.finish(ranges, calls, refusal, count)
 
@@ -702,8 +731,7 @@ class _Reserved:
     def without_key(self, text: str) -> str:
         return text.replace(self.ids._key, "***") if self.ids._key else text
 
-    def post(self, server: _Server, count: int) -> tuple[int, int, dict[str, Any]]:
-        """Returns the status, `Retry-After` and the JSON object of the answer, which is empty if there is none."""
+    def post(self, server: _Server, count: int, tokens: tuple[str, ...]) -> _Answer:
         connection = self.cluster.connect(server)
         # The timeout of a connection applies to each read, so a slow answer could take forever.
         deadline = threading.Timer(self.ids._timeout, self.cluster.interrupt, [connection.sock])
@@ -715,6 +743,9 @@ class _Reserved:
             form = "string" if self.is_on_demand else "ranges"
             body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": form})
             headers = {"Authorization": "Bearer " + self.ids._key, "Content-Type": "application/json"}
+            headers["User-Agent"] = "stint-ids-python/" + _VERSION
+            if tokens:
+                headers["Stint-Witness"] = ",".join(tokens)
             connection.request("POST", server.url.path.rstrip("/") + "/api/v1/ids", body, headers)
             with connection.getresponse() as answer:
                 fields = _parse(_read(answer))
@@ -730,10 +761,14 @@ class _Reserved:
             connection.close()
         if self.ids._is_closed:
             _disconnect([server])
+        elif tokens and answer.status in (400, 431):  # A proxy may refuse the header.
+            _disconnect([server])
+            return self.post(server, count, ())
         header = answer.getheader("Retry-After", "")
         # Maintenance pages often say an hour, but end earlier.
         retry_after = min(int(header), 60) if header.isdecimal() else 0
-        return answer.status, retry_after, fields
+        values = [value.strip(" \t") for value in answer.getheader("Stint-Witness", "").split(",")]
+        return _Answer(answer.status, retry_after, fields, tokens, list(filter(_TOKEN.fullmatch, values)))
 
 
 def _resolve(future: asyncio.Future[None]) -> None:

@@ -122,10 +122,10 @@ def fail_next_refill(namespace):
         del reserved.release_slot
         raise MemoryError
 
-    def post(server, count):
+    def post(*arguments):
         del reserved.post
         reserved.release_slot = release_slot
-        return reserved.post(server, count)
+        return reserved.post(*arguments)
 
     reserved.post = post
     threading.excepthook = lambda _: None

@@ -14,6 +14,7 @@ use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig};
 use crate::error::{Error, Problem};
 use crate::slots::SLOTS;
 use crate::stock::Range;
+use crate::tokens::{self, Tokens};
 
 /// Enough for 100,000 IDs, even if each has its own range.
 const MAX_ANSWER_BYTES: u64 = 8 << 20;
@@ -27,6 +28,7 @@ const MAX_IDLE: Duration = Duration::from_secs(4);
 /// client for each tenant would use up the open files.
 const MAX_POOLS: usize = 128;
 static CLIENTS: AtomicUsize = AtomicUsize::new(0);
+const USER_AGENT: &str = concat!("stint-ids-rust/", env!("CARGO_PKG_VERSION"));
 const MISDIRECTED: &str = "the answer is for another namespace: check the proxy";
 const FOREIGN: &str = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY: &str = "the API key contains a line break or another character that isn't printable ASCII";
@@ -64,6 +66,7 @@ pub(crate) struct Target<'a> {
 pub(crate) struct Http {
     agent: Agent,
     key: String,
+    tokens: Tokens,
 }
 
 impl Drop for Http {
@@ -89,6 +92,7 @@ impl Http {
         let config = Agent::config_builder()
             .timeout_global(Some(timeout))
             .tls_config(tls)
+            .user_agent(USER_AGENT)
             .http_status_as_error(false)
             .max_redirects(0)
             .max_idle_connections(if has_pool { SLOTS } else { 0 })
@@ -96,7 +100,7 @@ impl Http {
             .max_idle_age(MAX_IDLE)
             // ureq would send even plain HTTP, with the key, through a proxy that is meant for the internet.
             .proxy(None);
-        Ok(Self { agent: config.build().new_agent(), key })
+        Ok(Self { agent: config.build().new_agent(), key, tokens: Tokens::default() })
     }
 
     /// Refuses a key that can't be sent in a header.
@@ -121,10 +125,19 @@ impl Http {
         count: u64,
         form: Form,
     ) -> Result<Vec<Range>, Failure> {
+        let body = json!({ "namespace": namespace, "count": count, "as": form }).to_string();
         // ureq panics if it can't start a thread to resolve the name. That must not end the refills for good.
-        let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, namespace, count, form)))
-            .map_err(|_| Failure::NoAnswer("the HTTP client panicked".to_owned()))?
-            .map_err(|error| Failure::NoAnswer(self.quote(&error.to_string())))?;
+        let attempt = |server, tokens: &[String]| {
+            panic::catch_unwind(AssertUnwindSafe(|| self.send(server, &body, tokens)))
+                .map_err(|_| Failure::NoAnswer("the HTTP client panicked".to_owned()))?
+                .map_err(|error| Failure::NoAnswer(self.quote(&error.to_string())))
+        };
+        let mut sent = self.tokens.current();
+        let mut answer = attempt(server, &sent)?;
+        if !sent.is_empty() && [400, 431].contains(&answer.status().as_u16()) {
+            sent.clear(); // A proxy may refuse the header.
+            answer = attempt(Target { must_reconnect: true, ..server }, &sent)?;
+        }
         let status = answer.status().as_u16();
         let read = if form == Form::Ranges { ranges } else { singles };
         if status == 200
@@ -135,6 +148,7 @@ impl Http {
                 return Err(Failure::Temporary { problem, retry_after: Duration::ZERO });
             }
             if let Some(ranges) = read(issued, count) {
+                self.tokens.renew(&sent, answer.headers());
                 return Ok(ranges);
             }
         }
@@ -146,22 +160,19 @@ impl Http {
         Err(Failure::Temporary { problem, retry_after: Duration::from_secs(seconds.unwrap_or(0)).min(MAX_RETRY_AFTER) })
     }
 
-    fn send(
-        &self,
-        server: Target<'_>,
-        namespace: &str,
-        count: u64,
-        form: Form,
-    ) -> Result<Response<Vec<u8>>, ureq::Error> {
+    fn send(&self, server: Target<'_>, body: &str, tokens: &[String]) -> Result<Response<Vec<u8>>, ureq::Error> {
         let mut request = self.agent.post(format!("{}/api/v1/ids", server.url));
         if server.must_reconnect {
             // Only then, because ureq doesn't cache the TLS settings of a request that has its own configuration.
             request = request.config().max_idle_age(Duration::ZERO).build();
         }
+        if !tokens.is_empty() {
+            request = request.header(tokens::HEADER, tokens.join(","));
+        }
         let (head, body) = request
             .header("Authorization", format!("Bearer {}", self.key))
             .content_type("application/json")
-            .send(json!({ "namespace": namespace, "count": count, "as": form }).to_string())?
+            .send(body)?
             .into_parts();
         Ok(Response::from_parts(head, body.into_with_config().limit(MAX_ANSWER_BYTES).read_to_vec()?))
     }

@@ -23,6 +23,7 @@ mod slots;
 mod stock;
 #[cfg(test)]
 mod tests;
+mod tokens;
 
 use std::fmt;
 use std::sync::Arc;
