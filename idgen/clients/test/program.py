@@ -23,6 +23,7 @@ It reads commands from stdin and answers each with a line:
     break                                                  how many threads of HTTP clients it has ended (only Java)
     locale NAME                                            ok (only Java)
     copies COUNT                                           new IDs from each of some copies of both clients (only Python)
+    load FILE                                              ok; replaces both clients by a pickled pair (only Python)
     fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
                                                            child's answer to `next` (Rust)
     trust FILE                                             ok; the next client trusts this authority
@@ -183,6 +184,9 @@ for line in sys.stdin:
             answer = fork(int(arguments[0]))
         elif command == "copies":
             answer = draw_from_copies(int(arguments[0]))
+        elif command == "load":
+            with open(urllib.parse.unquote(arguments[0]), "rb") as file:
+                ids, client = pickle.load(file)
         elif command == "why":
             trace = traceback.format_exception(type(last_error), last_error, None)
             answer = f"{''.join(trace)} {last_error!r} {vars(last_error)} {ids!r}".split()

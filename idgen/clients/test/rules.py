@@ -17,12 +17,13 @@ from kinds import Kinds
 from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
 from tenants import Tenants
+from witnesses import PythonWitnesses, Witnesses
 
 # How many seconds a step may take before its test fails. On a busy machine, reading 8 MiB takes several.
 DEADLINE = 30
 
 
-class Rules(Kinds, Tenants, Connections, Reserves):
+class Rules(Kinds, Tenants, Connections, Reserves, Witnesses):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -373,7 +374,7 @@ class SharingThreads:
         self.assertEqual(self.ask("pins"), "false")
 
 
-class Python(Rules, OwnPool, PythonConnections, DyingRefills, Serializing, unittest.TestCase):
+class Python(Rules, OwnPool, PythonConnections, PythonWitnesses, DyingRefills, Serializing, unittest.TestCase):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()
         drawn = self.draw(20)

@@ -34,6 +34,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.answer: Answer = answer or self.issue
         self.times: list[float] = []  # of all requests
         self.counts: list[int] = []
+        self.current = threading.local()  # has the `headers` of the request that this thread answers
         self.connections: list[socket.socket] = []  # all that it has accepted
         self.nodes: Iterator[Server] = itertools.repeat(self)  # who answers each connection
         threading.Thread(target=self.serve_forever, args=(60,), daemon=True).start()
@@ -167,6 +168,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         request = json.loads(text)
         assert request.keys() == {"namespace", "count", "as"}, request
         assert (self.path, self.headers["Authorization"]) == ("/api/v1/ids", f"Bearer {KEY}"), self.path
+        self.node.current.headers = self.headers
         status, body, *headers = self.node.respond(request["namespace"], request["count"], request["as"])
         if isinstance(body, dict):
             body = json.dumps(body)
