@@ -9,7 +9,7 @@ WITHOUT_SERVERS = --skip postgres --skip redis --skip conformance::fallback --sk
 # `test` skips the tests with one of these in their names, and `test-slow` runs exactly those.
 SLOW = every_seed_keeps_every_invariant _in_ten_minutes _of_each_release_ _of_each_earlier_release_ https::renewal:: \
 	$(patsubst %,accidents::%::,diagnosis giving_up half_restored large_rows losses postgres stuck_log) \
-	$(patsubst %,cluster::%::,balancer clocks health identity init lost members older_data recovery regions settings sickness story tls unconfirmed) \
+	$(patsubst %,cluster::%::,balancer clocks health identity init lost members older_data recovery regions settings sickness story tls unconfirmed witnesses) \
 	$(patsubst %,data_path::%::,changes connecting distance edits forks managed privileges redis_services refusals replicas shared_cache shared_redis slow sources stalls stuck timelines)
 # These tests often wait for servers, so more of them run at once than there are cores. Still more would be no faster.
 THREADS = $(or $(RUST_TEST_THREADS),$(shell expr $$(nproc) + 2))

@@ -37,6 +37,7 @@ pub mod state_machine;
 mod time;
 pub mod transport;
 pub mod types;
+mod witnesses;
 mod write_probe;
 
 pub use stint_ports as ports;

@@ -36,7 +36,7 @@ pub(crate) struct Position {
 }
 
 /// How far a leader has come. Nodes send it back, so that the leader notices a rollback.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Progress {
     /// [`State::generation`]. It comes first in the order, because a recovery can follow a rollback to a lower index.
     /// Older versions send none, nor the fields after `from_memory`.
@@ -47,6 +47,8 @@ pub(crate) struct Progress {
     pub(crate) from_memory: u64,
     /// How often the floors have changed below which nodes must drop their IDs.
     pub(crate) revocations: u64,
+    /// A random number for each time that a member leads, because terms repeat after a rollback. 0 if it is unknown.
+    pub(crate) run: u64,
 }
 
 /// The positions of the last applied entries, the oldest first. Their indexes have a gap where the member has installed
@@ -77,16 +79,17 @@ impl Progress {
         let mut next = || numbers.next()?;
         let position =
             Position { index: next()?, term: next()?, clock_ms: next()?, last_grant: next()?, restored_at_ms: next()? };
-        Some(Self { position, from_memory: next().unwrap_or(0), generation: next(), revocations: next().unwrap_or(0) })
+        let (from_memory, generation) = (next().unwrap_or(0), next());
+        Some(Self { position, from_memory, generation, revocations: next().unwrap_or(0), run: next().unwrap_or(0) })
     }
 
     /// Adds the progress to the headers, if it is known.
     pub(crate) fn put_into(progress: Option<Self>, headers: &mut HeaderMap) {
-        if let Some(Self { generation, position, from_memory, revocations }) = progress {
+        if let Some(Self { generation, position, from_memory, revocations, run }) = progress {
             let Position { index, term, clock_ms, last_grant, restored_at_ms } = position;
             let mut text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}-{from_memory}");
             if let Some(generation) = generation {
-                let _ = write!(text, "-{generation}-{revocations}");
+                let _ = write!(text, "-{generation}-{revocations}-{run}");
             }
             headers.insert(POSITION, text.try_into().expect("digits and hyphens fit into a header"));
         }
@@ -106,7 +109,8 @@ impl RecentEntries {
     pub(crate) fn note(&mut self, id: LogId, state: &State) {
         let position = Position::after(id, state);
         let revocations = state.revoked_floors().changes;
-        self.progress = Some(Progress { generation: Some(state.generation()), position, from_memory: 0, revocations });
+        let generation = Some(state.generation());
+        self.progress = Some(Progress { generation, position, from_memory: 0, revocations, run: 0 });
         self.push(position);
     }
 

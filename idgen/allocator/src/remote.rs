@@ -15,6 +15,7 @@ mod endpoints;
 mod error;
 mod founding;
 mod seen;
+mod witnesses;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -32,6 +33,7 @@ use stint_idgen::allocator::{
 };
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::attempts::{ATTEMPT_TIMEOUT, Retry};
 use self::endpoints::Endpoints;
@@ -48,9 +50,10 @@ use super::rpc::{
 use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, Listed,
-    MemberChange, MemberError, NamespaceReport, namespace_in_status,
+    MemberChange, MemberError, NamespaceReport, Witnesses, namespace_in_status,
 };
 use crate::ports::error_chain::Chain;
+use crate::witnesses::{Seal, Tokens};
 use crate::write_probe::NO_CHANGE;
 
 /// How long to look for a member that answers a question about the group's state.
@@ -85,6 +88,9 @@ pub struct RemoteOptions {
 pub struct RemoteAllocator {
     endpoints: Mutex<Endpoints>,
     seen: Seen,
+    seal: OnceLock<Seal>,
+    /// Cancelled when commands no longer wait: see [`Allocator::hold_commands`].
+    released: OnceLock<CancellationToken>,
     secret: Option<ClusterSecret>,
     cluster_id: OnceLock<Arc<str>>,
     /// The highest Postgres timeline (failover epoch) that any allocator has reported.
@@ -113,6 +119,8 @@ impl RemoteAllocator {
         Self {
             endpoints: Mutex::new(Endpoints::new(&options.addresses, Arc::clone(dialer), connections.clone())),
             seen: Seen::default(),
+            seal: OnceLock::new(),
+            released: OnceLock::new(),
             secret: options.secret,
             cluster_id,
             timeline: AtomicU64::new(0),
@@ -212,6 +220,11 @@ impl RemoteAllocator {
                 return Err(RemoteError::OtherCluster { found: found.to_owned(), expected: expected.to_string() });
             }
             self.was_reached.store(true, Ordering::Relaxed);
+            if self.seal.get().is_none()
+                && let Some(seal) = Seal::of_headers(found, answer.headers())
+            {
+                self.seal.get_or_init(|| seal);
+            }
         }
         if let Some(timeline) = header(TIMELINE).and_then(|timeline| timeline.parse().ok()) {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
@@ -243,6 +256,14 @@ impl Allocator for RemoteAllocator {
         self.seen.recoveries()
     }
 
+    fn witnesses(self: Arc<Self>) -> Arc<dyn Witnesses> {
+        Tokens::of(self)
+    }
+
+    fn hold_commands(&self) -> Option<DropGuard> {
+        Some(self.released.get_or_init(CancellationToken::new).clone().drop_guard())
+    }
+
     fn revocations(&self) -> u64 {
         self.seen.progress().map_or(0, |progress| progress.revocations)
     }
@@ -252,6 +273,10 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
+        // The database isn't used before its timeline is recorded, so that command can't wait for the stored token.
+        if !matches!(command, Command::RaiseTimeline { .. }) {
+            self.await_release().await?;
+        }
         // A retry can return a block from before a recovery. If that answer had the first progress that this client
         // sees, the recovery wouldn't count as a new one, and the block would be used.
         if matches!(command, Command::Grant { .. } | Command::GrantScrambled { .. }) && self.seen.progress().is_none() {

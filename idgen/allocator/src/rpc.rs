@@ -12,7 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{NamespaceName, Setting, WorkerPools};
 
-use super::recent_entries::Position;
+use super::recent_entries::{Position, Progress};
 use super::types::{Member, NodeId};
 use crate::ports::coordination::Condition;
 
@@ -47,6 +47,7 @@ pub(crate) mod path {
     pub(crate) const PATTERN: &str = "/allocator/pattern";
     pub(crate) const EXPORT: &str = "/allocator/export";
     pub(crate) const FLOORS: &str = "/allocator/floors";
+    pub(crate) const WITNESS: &str = "/allocator/witness";
     // Older members ignore the part after the `?`, and answer the plain call.
     pub(crate) const CURRENT_NAMESPACE: &str = "/allocator/namespace?current";
     pub(crate) const EXPORT_WITH_NOTES: &str = "/allocator/export?notes";
@@ -166,6 +167,14 @@ pub(crate) struct StatusExtras {
     pub(crate) worker_pools: Option<WorkerPools>,
     #[serde(default)]
     pub(crate) condition: Condition,
+}
+
+/// Asks the leader to check the progress from a caller's token.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct WitnessRequest {
+    pub(crate) progress: Progress,
+    /// The name of the caller's API key. `None` if the token was in a shortener's database.
+    pub(crate) api_key: Option<String>,
 }
 
 /// Asks an empty node to join a cluster.

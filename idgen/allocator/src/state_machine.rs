@@ -12,6 +12,7 @@ mod tests;
 
 use std::fmt::Debug;
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -20,7 +21,7 @@ use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::{Mutex, MutexGuard};
-use stint_idgen::allocator::State;
+use stint_idgen::allocator::{Command, Loss, State};
 
 use super::audit::AuditLog;
 use super::recent_entries::RecentEntries;
@@ -63,6 +64,9 @@ pub struct Replica {
     pub membership: StoredMembership,
     /// The term of the last entry with commands that this process has applied.
     pub last_commands: Option<u64>,
+    /// The Unix milliseconds between the last entry before all members were down and the first one after it, as far as
+    /// this process has applied them.
+    pub outages: Vec<RangeInclusive<u64>>,
 }
 
 /// A copy of the state, to be saved as a snapshot.
@@ -135,12 +139,7 @@ impl StateMachine {
 impl Replica {
     fn restore(meta: &SnapshotMeta, state: &[u8]) -> io::Result<Self> {
         let state = State::decode(state).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-        Ok(Self {
-            state,
-            last_applied: meta.last_log_id,
-            membership: meta.last_membership.clone(),
-            last_commands: None,
-        })
+        Ok(Self { state, last_applied: meta.last_log_id, membership: meta.last_membership.clone(), ..Self::default() })
     }
 
     fn apply(&mut self, entry: Entry, audit: &AuditLog) -> Applied {
@@ -148,6 +147,11 @@ impl Replica {
         let applied = match payload {
             EntryPayload::Blank => Vec::new(),
             EntryPayload::Normal(Proposal(commands)) => {
+                if let [first] = &commands[..]
+                    && follows_outage(&first.command)
+                {
+                    self.outages.push(self.state.clock_ms()..=first.at_ms);
+                }
                 let replies: Vec<_> = commands.iter().map(|stamped| self.state.apply(stamped)).collect();
                 audit.observe(log_id.index, &commands, &replies);
                 self.last_commands = Some(log_id.leader_id.term);
@@ -161,6 +165,14 @@ impl Replica {
         self.last_applied = Some(log_id);
         applied
     }
+}
+
+/// Whether this is the command with which a leader skips IDs after all members were down.
+const fn follows_outage(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::SkipAhead { .. } | Command::Recover(Loss::Copy) | Command::RecoverFrom { loss: Loss::Copy, .. }
+    )
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {

@@ -67,6 +67,8 @@ pub struct ConditionMetrics {
     pub time_ahead: Gauge,
     /// The number of paused namespaces.
     pub paused: Gauge,
+    /// When a witness revealed a rollback, in Unix seconds. It is 0 from a day after that.
+    pub rollback_noticed: Gauge,
 }
 
 /// A gauge for each member, namespace or pool, which is registered when it is first used.

@@ -4,6 +4,7 @@
 mod advice;
 mod certificates;
 mod losses;
+mod rollback;
 
 use serde::Serialize;
 use stint_service::cluster::{Feature, FeatureStatus, Finding, Overview};

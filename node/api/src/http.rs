@@ -31,6 +31,7 @@ pub mod time_limits;
 pub mod visitor_limits;
 mod visitors;
 pub mod wire;
+mod witnesses;
 
 pub use context::account;
 pub use manual::Manual;

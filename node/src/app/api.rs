@@ -129,6 +129,7 @@ pub(super) fn id_api(
     IdApi {
         cluster: Arc::new(InspectCluster::new(Arc::new(known), allocator.clone(), health.clone(), clock())),
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
+        witnesses: Arc::clone(&allocator).witnesses(),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
         pools: ManagePools::new(Arc::clone(&allocator), audit.clone()),
         namespaces: ManageNamespaces::new(Arc::clone(&namespaces), Arc::clone(&allocator), audit.clone(), clock()),

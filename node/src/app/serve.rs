@@ -9,6 +9,7 @@ mod rehearsal;
 mod shortener;
 #[cfg(test)]
 mod tests;
+mod witness;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

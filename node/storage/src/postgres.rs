@@ -26,6 +26,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod visits;
+mod witness;
 
 use std::future::Future;
 use std::sync::Arc;

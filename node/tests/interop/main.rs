@@ -9,6 +9,7 @@ mod dashboards;
 mod https;
 mod id_clients;
 mod id_faults;
+mod id_rollbacks;
 mod nginx;
 mod outages;
 mod patroni;

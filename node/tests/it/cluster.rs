@@ -19,6 +19,7 @@ mod story;
 mod tls;
 mod unconfirmed;
 mod windows;
+mod witnesses;
 
 use std::collections::HashSet;
 

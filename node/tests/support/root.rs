@@ -15,6 +15,7 @@ pub(crate) mod people;
 mod process;
 pub(crate) mod refusals;
 pub(crate) mod resp;
+pub(crate) mod rollback;
 pub(crate) mod short_domains;
 pub(crate) mod sso;
 pub(crate) mod statistics;

@@ -319,7 +319,11 @@ impl Proposer {
         if commands.is_empty() && plan.needs_confirmation() {
             self.confirm(term).await?;
         }
+        let is_rollback = commands.iter().any(losses::is_noticed_rollback);
         let committed = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
+        if is_rollback {
+            self.log_rollback(at_ms);
+        }
         // Put the replies back into the order of the batch: first fill in those of the commands that the rate limit has
         // removed, and then those from the windows.
         let mut committed = committed.into_iter();

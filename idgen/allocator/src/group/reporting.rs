@@ -87,6 +87,8 @@ impl Group {
             metrics.clock_offset.set(offset_ms.map_or(f64::NAN, |ms| *ms as f64 / 1e3));
             metrics.time_ahead.set(condition.time_ahead_ms as f64 / 1e3);
             metrics.paused.set(now_paused.len() as f64);
+            let noticed_ms = self.state.read(|replica| replica.state.noticed_rollback(now_ms).map(|it| it.at_ms));
+            metrics.rollback_noticed.set((noticed_ms.unwrap_or(0) / 1_000) as f64);
             if let Some(namespace) = now_paused.difference(&logged).next() {
                 let paused = now_paused.len();
                 tracing::warn!(

@@ -3,7 +3,8 @@
 //! Such a group can't notice the loss by itself: its log is consistent, and only ends too early. But its clients, the
 //! nodes that ask it for IDs, remember. With each answer, the leader sends the [`Position`] of its last entry, and the
 //! node sends that back with its next call. If the log lacks that entry, the leader skips IDs as after a restore. Until
-//! such a call arrives, the group may repeat IDs. If no node has kept running, nothing here detects the rollback.
+//! such a call arrives, the group may repeat IDs. Callers with a token and the shorteners' database
+//! report in the same way (`crate::witnesses`), because the nodes may have been rolled back too.
 //!
 //! Members also compare positions with each other, to find one that wasn't rolled back and still has the lost entries.
 //! That member must stop. Raft can't repair it, because Raft never replaces an applied entry, and treats entries with
@@ -42,16 +43,23 @@ impl Group {
     /// answers, and closes the windows if the node knows of more than the leader does.
     pub(crate) async fn check_for_rollback(&self, seen: Option<Progress>) -> Result<(), CoordinationError> {
         let Some(seen) = seen else { return Ok(()) };
-        if self.proposer.windows.lock().notice_rollback(seen.position.term, seen.from_memory) {
+        self.check_witness(seen, None).await
+    }
+
+    /// Like [`Self::check_for_rollback`]. `api_key` names the caller, if the progress comes from its token.
+    pub(super) async fn check_witness(&self, seen: Progress, api_key: Option<String>) -> Result<(), CoordinationError> {
+        // Another leader can have had the same term before a rollback. Older nodes don't name the run.
+        let may_be_own = seen.run == 0 || seen.run == self.run_in(seen.position.term);
+        if may_be_own && self.proposer.windows.lock().notice_rollback(seen.position.term, seen.from_memory) {
             tracing::error!("a node has got ordered IDs that this leader has forgotten: its machine was rolled back");
         }
         if self.lost_since_ms(seen).is_none() {
             return Ok(());
         }
-        Box::pin(self.recover_if_lost(seen)).await
+        Box::pin(self.recover_if_lost(seen, api_key)).await
     }
 
-    async fn recover_if_lost(&self, seen: Progress) -> Result<(), CoordinationError> {
+    async fn recover_if_lost(&self, seen: Progress, api_key: Option<String>) -> Result<(), CoordinationError> {
         // Many calls can report the same loss at once. The lock lets one of them skip, and makes the others wait until
         // the skip is committed.
         let _recovering = self.recovering.lock().await;
@@ -66,8 +74,7 @@ impl Group {
         // that time can't be measured, and 0 asks for the largest skip.
         let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.position.clock_ms;
         let loss = Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } };
-        let witness = Witness { clock_ms: seen.position.clock_ms, api_key: None };
-        tracing::error!(?seen, "a node has seen entries that the allocators have lost: IDs and codes skip far ahead");
+        let witness = Witness { clock_ms: seen.position.clock_ms, api_key };
         self.proposer.propose(None, self.proposer.skip_for(loss, Some(witness)).await).await?;
         // The lost entries may include recoveries, which had skipped further than this one.
         while seen.generation >= Some(self.state.generation()) {
@@ -104,7 +111,16 @@ impl Group {
     /// The progress that this member reports to nodes while it leads.
     pub(super) fn progress(&self) -> Option<Progress> {
         let progress = self.state.recent_entries().progress()?;
-        Some(Progress { from_memory: self.proposer.windows.lock().answered_in(progress.position.term), ..progress })
+        let term = progress.position.term;
+        Some(Progress {
+            from_memory: self.proposer.windows.lock().answered_in(term),
+            run: self.run_in(term),
+            ..progress
+        })
+    }
+
+    const fn run_in(&self, term: u64) -> u64 {
+        self.process.wrapping_add(term)
     }
 
     /// If the log lacks the entry that a node has `seen`: the time from which entries are lost, or 0 if that is unknown.

@@ -25,7 +25,8 @@ pub(super) fn split(commands: &[Command]) -> Vec<&[Command]> {
 impl RemoteAllocator {
     /// Sends one run from [`split`].
     pub(super) async fn submit_batch(&self, commands: &[Command]) -> Vec<Result<Reply, CoordinationError>> {
-        if commands.len() == 1 || self.batch_refused.lock().is_some_and(|at| at.elapsed() < ONE_BY_ONE_FOR) {
+        let is_held = self.released.get().is_some_and(|released| !released.is_cancelled());
+        if commands.len() == 1 || is_held || self.batch_refused.lock().is_some_and(|at| at.elapsed() < ONE_BY_ONE_FOR) {
             return self.submit_each(commands, false).await;
         }
         let body = batch::encode(commands, Command::encode);

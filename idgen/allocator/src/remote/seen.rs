@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::recent_entries::Progress;
 
@@ -12,6 +13,8 @@ pub(super) struct Seen {
     progress: Mutex<Option<Progress>>,
     /// How often the progress has named another recovery than before.
     recoveries: AtomicU64,
+    /// When a leader's progress last arrived.
+    answered_at: Mutex<Option<Instant>>,
 }
 
 impl Seen {
@@ -23,6 +26,18 @@ impl Seen {
         self.recoveries.load(Ordering::Acquire)
     }
 
+    pub(super) fn answered_at(&self) -> Option<Instant> {
+        *self.answered_at.lock()
+    }
+
+    /// Takes over the progress from a caller's token, if it is a later one of the same run. False for another run.
+    pub(super) fn advance(&self, later: Progress) -> bool {
+        let mut progress = self.progress.lock();
+        let Some(known) = progress.filter(|known| known.run == later.run) else { return false };
+        self.replace(&mut progress, known.max(later));
+        true
+    }
+
     /// Records the progress in the answer to a call that has `sent` another one.
     ///
     /// The leader has checked what was sent, so its answer replaces that even if it is lower: the leader has then
@@ -30,13 +45,17 @@ impl Seen {
     /// another answer has arrived meanwhile, the two may have overtaken each other, and the higher one stays until a
     /// leader has checked it.
     pub(super) fn note(&self, sent: Option<Progress>, answered: Progress) {
+        *self.answered_at.lock() = Some(Instant::now());
         let mut progress = self.progress.lock();
-        if *progress != sent && *progress > Some(answered) {
-            return;
+        if *progress == sent || *progress <= Some(answered) {
+            self.replace(&mut progress, answered);
         }
-        if progress.is_some_and(|known| known.compare_recoveries(&answered).is_ne()) {
+    }
+
+    fn replace(&self, progress: &mut Option<Progress>, new: Progress) {
+        if progress.is_some_and(|known| known.compare_recoveries(&new).is_ne()) {
             self.recoveries.fetch_add(1, Ordering::Release);
         }
-        *progress = Some(answered);
+        *progress = Some(new);
     }
 }

@@ -24,6 +24,8 @@ pub struct GroupExport {
 pub struct ExportNotes {
     /// What the member has paused or left out, because it doesn't know whether a change was confirmed.
     pub doubts: Doubts,
+    /// The index of the last log entry that the export contains.
+    pub applied_index: Option<u64>,
 }
 
 impl GroupExport {

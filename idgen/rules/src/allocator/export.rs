@@ -168,6 +168,21 @@ impl Export {
         namespaces.chain(patterns).collect()
     }
 
+    /// The [`State::generation`](super::State::generation) of the exported group.
+    pub const fn generation(&self) -> u64 {
+        self.group.skipped.saturating_add(self.group.repaired)
+    }
+
+    /// A namespace or pattern of which `other` knows more: it is missing here, or has granted fewer IDs.
+    pub fn lacks_from(&self, other: &Self) -> Option<String> {
+        let floors = self.floors();
+        let granted: BTreeMap<_, _> = self.all_namespaces().map(|it| (&it.name, it.totals.granted)).collect();
+        // A restart raises floors without granting anything, and can hide a rollback.
+        let has_granted_less = other.all_namespaces().find(|it| granted.get(&it.name) < Some(&it.totals.granted));
+        let is_lower = || other.floors().into_iter().find(|(name, floor)| floors.get(name) < Some(floor));
+        has_granted_less.map(|it| it.name.to_string()).or_else(|| is_lower().map(|(name, _)| name))
+    }
+
     fn all_namespaces(&self) -> impl Iterator<Item = &ExportedNamespace> {
         self.namespaces.iter().chain(self.more.iter().filter_map(More::namespace))
     }

@@ -52,6 +52,7 @@ impl Advice {
     pub(super) fn about(finding: &Finding) -> Self {
         match finding {
             Finding::Database(write_blocker) => Self::about_database(write_blocker),
+            Finding::RolledBack(rollback) => Self::about_rollback(rollback),
             Finding::GrantedTwice => Self::new(
                 "granted-twice",
                 "stintauditviolation",

@@ -23,6 +23,7 @@ use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::alias::{OwnWords, is_reserved};
 use stint_model::domain::permit::{Permit, UseIds};
 use stint_model::domain::rate::Client;
+use stint_model::ports::coordination::{Presented, WITNESS};
 use tower::ServiceExt as _;
 
 use super::extract::{Authenticated, read_json};
@@ -30,6 +31,7 @@ use super::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route}
 use super::routes::compat::yourls;
 use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
+use super::witnesses::witnessed;
 use super::{context, hosts};
 
 /// Everything that a port answers.
@@ -47,6 +49,7 @@ struct ForIds {
     sender: Permit<UseIds>,
     /// The namespace of `POST /api/v1/namespaces/{name}/next`. `None` for `POST /api/v1/ids`.
     next_of: Option<NamespaceName>,
+    presented: Presented,
 }
 
 impl From<Router> for Routes {
@@ -136,23 +139,26 @@ impl ForIds {
             _ => return None,
         };
         let sender = Authenticated::from_memory(api, request.headers())?.permit().ok()?;
-        Some(Self { sender, next_of })
+        Some(Self { sender, next_of, presented: api.witnesses.examine(request.headers()) })
     }
 
     /// Answers with one reserved ID from memory. That can neither wait nor fail, so the middleware is skipped.
     fn reserved_id(&self, api: &IdApi, request: &mut Request<Incoming>) -> Option<Response> {
-        let namespace = self.next_of.as_ref()?;
+        let namespace = self.next_of.as_ref().filter(|_| self.presented.unchecked.is_empty())?;
         let started = api.clock.monotonic();
         let id = api.ids.next_from_memory(&self.sender, namespace)?;
         let exchange = Exchange::begin(api, NEXT_ID, request, started);
         let mut response = ids::next::with_id(id, std::mem::take(request.headers_mut()));
+        if let Some(tokens) = api.witnesses.answer(&self.presented) {
+            response.headers_mut().insert(WITNESS, tokens);
+        }
         exchange.end(&mut response);
         Some(response)
     }
 
     /// Issues the IDs with the same functions and middleware as the router's handlers.
     fn answer(self, api: &IdApi, mut request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
-        let Self { sender, next_of } = self;
+        let Self { sender, next_of, presented } = self;
         let client = Client::at(api.clients.address(peer.ip(), request.headers()));
         let route = if next_of.is_some() { NEXT_ID } else { IDS };
         let layers = Layers::begin(api, route, &mut request, Some(client));
@@ -160,14 +166,14 @@ impl ForIds {
         let body = request.into_body();
         Box::pin(layers.around(async move {
             context::identify(sender.shared());
-            let answer = match next_of {
-                Some(namespace) => ids::next::answer(api, &sender, &namespace, headers).await,
-                None => match read_json(api, &Method::POST, &headers, Body::new(body)).await {
-                    Ok(wanted) => ids::answer(api, &sender, wanted, headers).await,
-                    Err(problem) => Err(problem),
-                },
+            let answering = async {
+                let Some(namespace) = next_of else {
+                    let wanted = read_json(api, &Method::POST, &headers, Body::new(body)).await?;
+                    return ids::answer(api, &sender, wanted, headers).await;
+                };
+                ids::next::answer(api, &sender, &namespace, headers).await
             };
-            answer.into_response()
+            witnessed(api, &sender, presented, answering).await.into_response()
         }))
     }
 }

@@ -15,6 +15,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::Witnesses;
 use stint_model::ports::entropy::Entropy;
 use stint_service::allocators::OperateAllocators;
 use stint_service::audit::AuditLog;
@@ -63,6 +64,8 @@ const UNKNOWN_DOMAIN: &str = "https://unknown.invalid";
 #[derive(Debug)]
 pub struct IdApi {
     pub ids: IssueIds,
+    /// Checks the tokens that callers send back, and issues new ones.
+    pub witnesses: Arc<dyn Witnesses>,
     /// Creates, changes and lists namespaces.
     pub namespaces: ManageNamespaces,
     /// Creates, changes and lists namespace patterns, such as `tickets.*`.

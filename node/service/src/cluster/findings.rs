@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use stint_idgen::allocator::{NamespaceName, PoolStatus};
+use stint_idgen::allocator::{NamespaceName, NoticedRollback, PoolStatus};
 use stint_model::domain::certificate::{CertificateProblem, TlsPort};
 use stint_model::domain::database::{Cause, ConnectionBudget, Database, WriteBlocker};
 use stint_model::domain::warning::Warning;
@@ -33,6 +33,8 @@ const MAX_CLOCK_OFFSET_MS: u64 = 5000;
 pub enum Finding {
     /// According to the allocators' audit, IDs may have been granted twice.
     GrantedTwice,
+    /// A witness has revealed in the last day that the allocators were rolled back.
+    RolledBack(NoticedRollback),
     /// A node with these settings would exit with this message.
     CannotStart(String),
     /// Links can't be created or changed.
@@ -151,6 +153,7 @@ impl Finding {
         matches!(
             self,
             Self::GrantedTwice
+                | Self::RolledBack(_)
                 | Self::Rejected(_)
                 | Self::NoNewIds { .. }
                 | Self::AllocatorsNeverReached(_)
@@ -196,6 +199,7 @@ impl Overview {
         if self.allocators.as_ref().is_some_and(|status| status.audit_violations > 0) {
             findings.push(Finding::GrantedTwice);
         }
+        findings.extend(self.condition.noticed_rollback.clone().map(Finding::RolledBack));
         findings.extend(self.refusals.iter().cloned().map(Finding::CannotStart));
         // Such a member also looks slow, silent or far away, and only this finding has the cause.
         findings.extend(self.addresses_of(&self.condition.lacking_cpu_time).map(Finding::AllocatorsLackCpuTime));

@@ -61,6 +61,15 @@ pub(crate) struct Setup {
     pub(crate) may_give_up: bool,
 }
 
+impl Setup {
+    /// The same setup with a copy of its disk that looks like the original.
+    pub(crate) fn snapshot(&self) -> Self {
+        let platter = self.platter.copy();
+        platter.mark_as_original();
+        Self { platter, ..self.clone() }
+    }
+}
+
 impl AllocatorHost {
     pub(crate) fn new(name: &str, clock: SimClock, plan: &Arc<Plan>, history: &History, random: Random) -> Arc<Self> {
         let seat = Seat { setup: None, member: Weak::new(), stop: CancellationToken::new(), random };
@@ -200,6 +209,7 @@ impl AllocatorHost {
             seeded_from: pattern.map_or(0, |pattern| pattern.floor),
             settings: scrambled.map_or([0; 2], |it| [it.spec.quota.unwrap_or(0), it.spec.max_block]),
             namespaces: status.namespaces.into_iter().map(|it| (it.name, it.floor, it.totals)).collect(),
+            has_noticed_rollback: group.state().read(|replica| replica.state.noticed_rollback(0).is_some()),
             state,
             audit_violations: status.audit_violations,
         })

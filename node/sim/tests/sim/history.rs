@@ -79,6 +79,7 @@ pub(crate) struct Observation {
     pub(crate) settings: [u64; 2],
     /// Where the namespaces begin that seeds create.
     pub(crate) seeded_from: u64,
+    pub(crate) has_noticed_rollback: bool,
     /// A hash of the encoded state; `None` if it wasn't encoded, which is expensive.
     pub(crate) state: Option<u64>,
     /// How many contradictions the member's own audit has found.
@@ -169,9 +170,11 @@ impl History {
         }
     }
 
-    /// Checks the invariants that can be checked only at the end.
+    /// Checks the invariants that can be checked only at the end. Later events aren't checked.
     pub(crate) fn end(&self) {
-        self.inner().judge(|invariant, _| invariant.end());
+        let mut inner = self.inner();
+        inner.judge(|invariant, _| invariant.end());
+        inner.invariants.clear();
     }
 
     /// Records the violation of an invariant that is checked elsewhere.

@@ -17,7 +17,7 @@ use stint_id_sources::raft::{RaftIdOptions, RaftIds};
 use stint_id_sources::snowflake::{SnowflakeIds, SnowflakeOptions};
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Command, NamespaceName};
-use stint_model::ports::coordination::Allocator;
+use stint_model::ports::coordination::{Allocator, Witnesses};
 use stint_model::ports::id_source::{NamespaceSource as _, SnowflakeSource as _};
 use stint_model::ports::spawn::{BoxTask, Spawn};
 use stint_telemetry::metrics::{IdMetrics, Registry, SnowflakeMetrics};
@@ -28,6 +28,7 @@ use tokio_util::task::TaskTracker;
 use self::generator::SimGenerators;
 use self::recording_allocator::RecordingAllocator;
 use crate::allocators::SECRET;
+use crate::callers::{self, Callers};
 use crate::clock::SimClock;
 use crate::history::{Event, History};
 use crate::kinds;
@@ -47,6 +48,7 @@ pub(crate) struct HolderHost {
     history: History,
     /// Set at the end of a run, when no client should request anything more.
     quiet: Arc<AtomicBool>,
+    callers: Arc<Callers>,
     life: Mutex<Life>,
 }
 
@@ -81,6 +83,7 @@ impl HolderHost {
         plan: &Arc<Plan>,
         history: &History,
         quiet: &Arc<AtomicBool>,
+        callers: &Arc<Callers>,
         random: Random,
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -89,6 +92,7 @@ impl HolderHost {
             plan: Arc::clone(plan),
             history: history.clone(),
             quiet: Arc::clone(quiet),
+            callers: Arc::clone(callers),
             life: Mutex::new(Life { stop: CancellationToken::new(), random }),
         })
     }
@@ -117,12 +121,14 @@ impl HolderHost {
         let remote = Arc::new(allocators(&self.plan, &mut random, &connections));
         let allocator: Arc<dyn Allocator> = Arc::clone(&remote) as _;
         let ids = self.raft_ids(&allocator, &tasks, &mut random);
+        let witnesses = Arc::clone(&allocator).witnesses();
         let witness = RecordingAllocator { allocator, process, history: self.history.clone() };
         let snowflakes = self.snowflake_ids(Arc::new(witness), &tasks, &mut random);
         tokio::select! {
             biased;
             () = stop.cancelled() => {}
-            () = self.draw(process, &ids, random.fork()) => {}
+            () = self.draw(process, &ids, &*witnesses, random.fork()) => {}
+            () = self.draw_alone(&ids, &*witnesses) => {}
             () = self.draw_kinds(process, &ids, random.fork()) => {}
             () = self.draw_ordered(process, &ids, random.fork()) => {}
             () = remote.watch() => {}
@@ -162,13 +168,33 @@ impl HolderHost {
         SnowflakeIds::start(allocator, options, generators, metrics, Arc::clone(&self.clock) as _, entropy, tasks)
     }
 
-    /// Draws IDs; never returns.
-    async fn draw(&self, process: u64, ids: &RaftIds, mut random: Random) {
+    /// Draws IDs for the callers with tokens; never returns.
+    async fn draw(&self, process: u64, ids: &RaftIds, witnesses: &(dyn Witnesses + 'static), mut random: Random) {
         loop {
             self.pause(&mut random).await;
-            let (namespace, _) = random.pick(&self.plan.namespaces);
-            if self.issue(process, ids, namespace, random.between(1..=12)).await {
+            let ((namespace, _), count) = (random.pick(&self.plan.namespaces), random.between(1..=12));
+            let issuing = async { self.issue(process, ids, namespace, count).await.then_some(()) };
+            if self.callers.call(Callers::pick(&mut random), witnesses, issuing).await.is_some() {
                 self.history.record(&Event::Served { host: self.name.clone(), what: IDS });
+            }
+        }
+    }
+
+    /// In the last phase, draws more ordered IDs than a restart skips, which must rise; never returns.
+    async fn draw_alone(&self, ids: &RaftIds, witnesses: &(dyn Witnesses + 'static)) {
+        let namespace = kinds::name(kinds::ORDERED[0]);
+        loop {
+            sleep(Duration::from_millis(200)).await;
+            let end = self.callers.end.load(Ordering::Relaxed);
+            let issuing = async { ids.issue(&namespace, 200_000).await.ok()?.pop() };
+            if self.callers.is_alone()
+                && let Some(run) = self.callers.call(0, witnesses, issuing).await
+            {
+                if run.first() < end {
+                    self.history.violate(callers::NAME, format!("it got {}, after IDs up to {end}", run.first()));
+                }
+                self.callers.end.fetch_max(run.end(), Ordering::Relaxed);
+                self.history.record(&Event::Served { host: self.name.clone(), what: callers::WITNESSED });
             }
         }
     }

@@ -6,6 +6,7 @@ mod dropped_blocks_stay_unused;
 mod floor_monotonic;
 mod ids_in_order;
 mod kinds_keep_their_form;
+mod no_false_alarm;
 mod one_leader_per_term;
 pub(crate) mod one_volume_per_number;
 pub(crate) mod progress_after_healing;
@@ -53,6 +54,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(settings_stay::SettingsStay::default()),
         Box::new(confirmed_changes_stay::ConfirmedChangesStay::default()),
         Box::new(dropped_blocks_stay_unused::DroppedBlocksStayUnused::default()),
+        Box::new(no_false_alarm::NoFalseAlarm::default()),
         Box::new(accounting::Accounting::default()),
         Box::new(one_leader_per_term::OneLeaderPerTerm::default()),
         Box::new(one_volume_per_number::OneVolumePerNumber::default()),

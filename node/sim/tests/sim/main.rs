@@ -5,6 +5,7 @@
 //! `docs/contributing/testing.md` lists what the simulation leaves out.
 
 mod allocators;
+mod callers;
 mod clock;
 mod disk;
 mod history;

@@ -37,6 +37,8 @@ pub(crate) struct Plan {
     pub(crate) power_cuts: bool,
     /// Whether the allocators are restored from a backup, maybe more than once.
     pub(crate) restores: bool,
+    /// Whether all machines are rolled back at the end, which only a caller can reveal.
+    pub(crate) ends_with_rollback: bool,
     /// Whether single members start from older copies of their disks.
     pub(crate) losses: bool,
     /// Whether the operator declares losses that never happened, and raises floors above the nodes' blocks.
@@ -100,6 +102,7 @@ impl Plan {
             workers_left,
             power_cuts: random.chance(20),
             restores: random.chance(25),
+            ends_with_rollback: random.chance(50),
             losses: random.chance(40),
             revocations: random.chance(60),
             wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),

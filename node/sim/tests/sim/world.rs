@@ -9,6 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use turmoil::Sim;
 
 use crate::allocators::{AllocatorHost, Setup};
+use crate::callers::{Callers, WITNESSED};
 use crate::clock::SimClock;
 use crate::disk::Platter;
 use crate::history::{Event, History, Violation};
@@ -62,6 +63,7 @@ pub(crate) struct World {
     pub(crate) operator: Arc<Operator>,
     raw_clients: Vec<Arc<RawHost>>,
     quiet: Arc<AtomicBool>,
+    callers: Arc<Callers>,
 }
 
 /// Runs one seed. Every event is written to the file `trace`, if there is one.
@@ -114,13 +116,14 @@ impl World {
             }
             host.set_up(Some(Setup { node_id, platter, bootstrap: true, may_give_up: false }));
         }
+        let callers = Arc::default();
         let holders = (plan.holders.iter())
-            .map(|name| HolderHost::new(name, clock(random), &plan, &history, &quiet, random.fork()))
+            .map(|name| HolderHost::new(name, clock(random), &plan, &history, &quiet, &callers, random.fork()))
             .collect();
         let raw_clients =
             plan.raw_clients.iter().map(|name| RawHost::new(name, &plan, &history, &quiet, random.fork())).collect();
         let operator = Operator::new(&plan, &history, random.fork());
-        Self { plan, history, allocators, holders, operator, raw_clients, quiet }
+        Self { plan, history, allocators, holders, operator, raw_clients, quiet, callers }
     }
 
     fn register(&self, sim: &mut Sim<'_>) {
@@ -182,7 +185,31 @@ impl World {
             })?;
         }
         self.history.end();
+        if self.plan.ends_with_rollback {
+            self.roll_back_everything(sim)?;
+        }
         self.history.violation().map_or(Ok(()), Err)
+    }
+
+    /// Takes snapshots of all allocators, lets one caller draw, and starts all machines again from the snapshots.
+    fn roll_back_everything(&self, sim: &mut Sim<'_>) -> Result<(), Violation> {
+        let snapshots: Vec<_> = self.allocators.iter().map(|host| host.setup().as_ref().map(Setup::snapshot)).collect();
+        self.callers.is_alone.store(true, Ordering::Relaxed);
+        let all_draw = |sim: &mut Sim<'_>| {
+            let began = sim.elapsed();
+            self.until(sim, self.plan.served_within(), "the witness has got IDs from every node", |_, _| {
+                self.plan.holders.iter().all(|host| self.history.served(host, WITNESSED) > Some(began))
+            })
+        };
+        all_draw(sim)?;
+        self.history.record(&Event::Note("roll back all machines".to_owned()));
+        let hosts = || self.plan.allocators.iter().chain(self.plan.clients()).map(String::as_str);
+        hosts().chain(["operator"]).for_each(|host| sim.crash(host));
+        for (host, snapshot) in self.allocators.iter().zip(snapshots) {
+            host.set_up(snapshot);
+        }
+        hosts().for_each(|host| sim.bounce(host));
+        all_draw(sim)
     }
 
     /// Gives the nodes the time to learn of all floors, and lets each draw again.

@@ -84,6 +84,9 @@ pub(super) async fn start_shortener(
     let ours = Deployment { register, code_key: Some(deployment.clone()), adopts: adopts(args) };
     let servers = open_database(config, ours, &registry, &background).await?;
     let store = Arc::new(PgStore::new(Arc::clone(&servers), &background));
+    if has_allocators {
+        super::witness::start(&allocator, Arc::clone(&servers), Arc::clone(&store), &background);
+    }
     let snowflakes = start_snowflakes(config, &label, &allocator, &registry, &background, runtime);
     let sources = IdSources {
         label: label.clone(),

@@ -94,6 +94,10 @@ pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
             "stint_id_namespaces_paused",
             "Namespaces that grant no IDs after a restore, until an operator names their floor.",
         ),
+        rollback_noticed: registry.plain_gauge(
+            "stint_raft_rollback_noticed_timestamp_seconds",
+            "When the group noticed that it was rolled back, and recovered. 0 if that wasn't in the last day.",
+        ),
     }
 }
 

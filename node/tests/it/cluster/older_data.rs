@@ -214,7 +214,7 @@ async fn running_nodes_make_a_group_that_was_rolled_back_skip_once() {
         assert!(last < next[0] && (next[1] - last > RESTORED / 2) == is_rolled_back, "{next:?} after {last}");
     }
     let logs = ["1", "2", "3"].map(|member| cluster.log(member)).concat();
-    assert_eq!(logs.matches("a node has seen entries that the allocators have lost").count(), 1, "{logs}");
+    assert_eq!(logs.matches("the allocators were rolled back").count(), 1, "{logs}");
     assert!(last > RESTORED);
 }
 

@@ -10,7 +10,33 @@ use stint_idgen::allocator::{Command, Loss, Witness};
 use super::{Answer, Failure, Proposer};
 use crate::ports::coordination::Condition;
 
+/// The most paused namespaces that a line of the log names.
+const MAX_LOGGED: usize = 20;
+
+pub(super) const fn is_noticed_rollback(command: &Command) -> bool {
+    matches!(command, Command::RecoverFrom { witness: Some(_), .. } | Command::Recover(Loss::Rollback { .. }))
+}
+
 impl Proposer {
+    /// Logs the recovery that was just committed. The call that has caused it may have been given up by now.
+    pub(super) fn log_rollback(&self, now_ms: u64) {
+        let time = |ms: u64| Some(jiff::Timestamp::from_second(i64::try_from(ms / 1_000).ok()?).ok()?.to_string());
+        let (noticed, paused, names) = self.state.read(|replica| {
+            let paused = replica.state.paused();
+            let names: Vec<_> = paused.iter().take(MAX_LOGGED).map(ToString::to_string).collect();
+            (replica.state.noticed_rollback(now_ms).cloned(), paused.len(), names.join(", "))
+        });
+        let (lost_since_ms, api_key) = noticed.map_or((None, None), |it| (it.lost_since_ms, it.api_key));
+        tracing::error!(
+            lost_since = lost_since_ms.and_then(time).as_deref().unwrap_or("unknown"),
+            api_key,
+            paused,
+            paused_namespaces = names,
+            "the allocators were rolled back, and now skip far ahead; restart the services that reserve IDs, and look \
+             for duplicates from lost_since until that restart: see StintRollbackNoticed in docs/runbook.md"
+        );
+    }
+
     /// Skips IDs if this is the first command after a restore, or after all members were down.
     pub(super) async fn skip_lost_ids(&self) -> Result<(), Failure> {
         if self.must_restore() {

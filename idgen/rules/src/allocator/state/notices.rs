@@ -51,9 +51,9 @@ impl State {
         &self.notices.revoked
     }
 
-    /// The last rollback that a witness has revealed.
-    pub const fn noticed_rollback(&self) -> Option<&NoticedRollback> {
-        self.notices.rollback.as_ref()
+    /// The last rollback that a witness has revealed, while it is still reported.
+    pub fn noticed_rollback(&self, now_ms: u64) -> Option<&NoticedRollback> {
+        self.notices.rollback.as_ref().filter(|it| now_ms.saturating_sub(it.at_ms) < NoticedRollback::REPORTED_FOR_MS)
     }
 
     /// The identity of the group whose export this group has imported completely.

@@ -21,6 +21,7 @@ use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblem
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{AuthenticatedForIds, JsonBody, namespace_name};
 use crate::http::state::IdApi;
+use crate::http::witnesses::witnessed;
 
 /// Serializing more IDs than this takes milliseconds, so longer lists need a permit for CPU-heavy work.
 const SHORT_LIST: u64 = 10_000;
@@ -135,7 +136,8 @@ impl IssueIdsResponse {
     request_body = IssueIdsRequest,
     security(("bearer" = []), ("api_key" = [])),
     responses(
-        (status = 200, description = "The IDs", body = IssueIdsResponse),
+        (status = 200, description = "The IDs", body = IssueIdsResponse,
+         headers(("Stint-Witness" = String, description = "Tokens that let Stint notice a rollback of its disks. Send the whole value back in this header with your next request for IDs or a lease"))),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`, `period-full`, `period-is-past`, `ids-not-reservable`, `pattern-full`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
@@ -147,9 +149,11 @@ impl IssueIdsResponse {
 pub(crate) async fn issue_ids(
     State(api): State<Arc<IdApi>>,
     AuthenticatedForIds(authenticated): AuthenticatedForIds,
+    headers: HeaderMap,
     JsonBody(request): JsonBody<IssueIdsRequest>,
 ) -> Result<Response, Problem> {
-    answer(&api, &authenticated.permit()?, request, HeaderMap::new()).await
+    let (sender, presented) = (authenticated.permit()?, api.witnesses.examine(&headers));
+    witnessed(&api, &sender, presented, answer(&api, &sender, request, headers)).await
 }
 
 /// Issues the IDs of a request. The response reuses the memory of `spare`.

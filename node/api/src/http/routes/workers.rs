@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::NamespaceName;
 use stint_idgen::snowflake::{SEQUENCE_BITS, TIMESTAMP_BITS, WORKER_BITS};
@@ -17,6 +18,7 @@ use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblem
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, AuthenticatedForIds, JsonBody, parse_optional};
 use crate::http::state::IdApi;
+use crate::http::witnesses::witnessed;
 
 /// A request for a lease.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -87,7 +89,8 @@ impl From<Leased> for WorkerLeaseResponse {
     request_body = CreateWorkerLeaseRequest,
     security(("bearer" = []), ("api_key" = [])),
     responses(
-        (status = 201, description = "The lease", body = WorkerLeaseResponse),
+        (status = 201, description = "The lease", body = WorkerLeaseResponse,
+         headers(("Stint-Witness" = String, description = "See `POST /api/v1/ids`"))),
         (status = 404, description = "`pool-not-found`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
@@ -98,12 +101,16 @@ impl From<Leased> for WorkerLeaseResponse {
 pub(crate) async fn lease_worker(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
+    headers: HeaderMap,
     JsonBody(request): JsonBody<CreateWorkerLeaseRequest>,
-) -> Result<(StatusCode, Json<WorkerLeaseResponse>), Problem> {
+) -> Result<Response, Problem> {
     let sender = authenticated.permit::<UseIds>()?;
     let pool = parse_optional("pool", request.pool)?.unwrap_or_else(NamespaceName::snowflake);
-    let lease = api.workers.lease(&sender, pool, duration_ms(request.duration_s)).await?;
-    Ok((StatusCode::CREATED, Json(lease.into())))
+    let leasing = async {
+        let lease = api.workers.lease(&sender, pool, duration_ms(request.duration_s)).await?;
+        Ok((StatusCode::CREATED, Json(WorkerLeaseResponse::from(lease))).into_response())
+    };
+    witnessed(&api, &sender, api.witnesses.examine(&headers), leasing).await
 }
 
 /// Renew a worker lease
@@ -117,7 +124,8 @@ pub(crate) async fn lease_worker(
     request_body = WorkerLeaseRequest,
     security(("bearer" = []), ("api_key" = [])),
     responses(
-        (status = 200, description = "The lease with its new end", body = WorkerLeaseResponse),
+        (status = 200, description = "The lease with its new end", body = WorkerLeaseResponse,
+         headers(("Stint-Witness" = String, description = "See `POST /api/v1/ids`"))),
         (status = 404, description = "`lease-not-found`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
@@ -129,10 +137,15 @@ pub(crate) async fn renew_worker(
     State(api): State<Arc<IdApi>>,
     AuthenticatedForIds(authenticated): AuthenticatedForIds,
     lease: Result<Path<String>, PathRejection>,
+    headers: HeaderMap,
     JsonBody(request): JsonBody<WorkerLeaseRequest>,
-) -> Result<Json<WorkerLeaseResponse>, Problem> {
+) -> Result<Response, Problem> {
     let sender = authenticated.permit::<UseIds>()?;
-    Ok(Json(api.workers.renew(&sender, &named(lease), duration_ms(request.duration_s)).await?.into()))
+    let renewing = async {
+        let lease = api.workers.renew(&sender, &named(lease), duration_ms(request.duration_s)).await?;
+        Ok(Json(WorkerLeaseResponse::from(lease)).into_response())
+    };
+    witnessed(&api, &sender, api.witnesses.examine(&headers), renewing).await
 }
 
 /// Release a worker ID

@@ -4,6 +4,7 @@
 //! (the point where a namespace's unused IDs begin) has changed, because that could repeat IDs. The file has the
 //! encryption keys of scrambled namespaces, so only its owner can read it.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write as _};
@@ -38,6 +39,9 @@ const MAX_BYTES: u64 = 64 << 20;
 struct ExportFile<G> {
     format: u32,
     sha256: String,
+    /// The index of the last log entry in the export. An import doesn't use it, so the checksum leaves it out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    applied_index: Option<u64>,
     allocators: G,
 }
 
@@ -51,11 +55,17 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     } else {
         PLAIN_FORMAT
     };
-    let file = ExportFile { format, sha256: checksum(&export)?, allocators: &export };
+    let file = ExportFile {
+        format,
+        sha256: checksum(&export)?,
+        applied_index: export.notes.applied_index,
+        allocators: &export,
+    };
     let text = serde_json::to_string_pretty(&file)?;
     if path == "-" {
         console.print(text)?;
     } else {
+        keep_later(path, &export)?;
         let written =
             AtomicFile::create_private(path).and_then(|mut file| writeln!(file.writer, "{text}").and(Ok(file)));
         written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
@@ -71,6 +81,28 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
         );
     }
     Ok(())
+}
+
+/// Fails if the file has a later state of the same group. That may be the only record of the IDs that were granted since.
+fn keep_later(path: &Path, export: &GroupExport) -> anyhow::Result<()> {
+    let stored = path.is_file().then(|| read(path).ok()).flatten();
+    let Some(stored) = stored.filter(|stored| stored.cluster_id == export.cluster_id) else { return Ok(()) };
+    let indexes = export.notes.applied_index.zip(stored.notes.applied_index);
+    let lacks =
+        match (export.state.generation().cmp(&stored.state.generation()), export.state.lacks_from(&stored.state)) {
+            (Ordering::Greater, _) => return Ok(()),
+            (Ordering::Less, _) => "a recovery".to_owned(),
+            (Ordering::Equal, Some(name)) => format!("IDs of {}", printable(&name)),
+            (Ordering::Equal, None) if indexes.is_some_and(|(own, stored)| own < stored) => "log entries".to_owned(),
+            (Ordering::Equal, None) => return Ok(()),
+        };
+    bail!(
+        "{} was kept, because it has a later state: {}, with {lacks} that the allocators lack. If a majority runs, it \
+         was rolled back: run `stint cluster recover`. Otherwise the member that answered is behind: import that file, \
+         or export to another one",
+        path.display(),
+        describe(&stored)?
+    )
 }
 
 pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
@@ -109,7 +141,7 @@ pub(in crate::client) fn rehearse_import(path: &Path, console: &mut Console<'_>)
     }
     let namespaces = Listed::All.among(&state);
     let mut condition = Condition::default();
-    condition.describe(&state, &namespaces);
+    condition.describe(&state, &namespaces, at_ms);
     recovery::print(&outcomes(&export.state.floors(), &namespaces, &condition), console)?;
     console.note(format_args!("dry run, so nothing was imported; the file has {}", describe(&export)?));
     Ok(())
@@ -152,11 +184,13 @@ fn read(path: &Path) -> anyhow::Result<GroupExport> {
     let (text, ..) = encoding_rs::UTF_8.decode(&bytes);
     let ExportFile::<serde::de::IgnoredAny> { format, .. } = serde_json::from_str(&text).context(NO_EXPORT)?;
     ensure!(format <= FORMAT, "a newer version of stint wrote it (format {format}; this one reads up to {FORMAT})");
-    let ExportFile { sha256, allocators, .. } = serde_json::from_str(&text).context(NO_EXPORT)?;
+    let ExportFile::<GroupExport> { sha256, applied_index, mut allocators, .. } =
+        serde_json::from_str(&text).context(NO_EXPORT)?;
     ensure!(
         sha256 == checksum(&allocators)?,
         "it was changed or damaged: its checksum doesn't match (tools such as jq round large numbers)"
     );
+    allocators.notes.applied_index = applied_index;
     Ok(allocators)
 }
 

@@ -16,6 +16,7 @@ use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{AuthenticatedForIds, read_body};
 use crate::http::routes::namespaces::named;
 use crate::http::state::IdApi;
+use crate::http::witnesses::witnessed;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 /// The advice for requests with a body or query. They are refused, because the client probably wants several IDs, and
@@ -34,7 +35,8 @@ const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 200, description = "The ID, such as `4711`", body = String, content_type = "text/plain",
-         headers(("Cache-Control" = String, description = "`no-store`"))),
+         headers(("Cache-Control" = String, description = "`no-store`"),
+                 ("Stint-Witness" = String, description = "See `POST /api/v1/ids`"))),
         (status = 400, description = "`invalid-query`: the request has a query", body = ProblemBody,
          content_type = "application/problem+json"),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
@@ -50,6 +52,7 @@ pub(crate) async fn next_id(
     AuthenticatedForIds(authenticated): AuthenticatedForIds,
     name: Result<Path<String>, PathRejection>,
     uri: Uri,
+    headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
     let (sender, name) = (authenticated.permit()?, named(name)?);
@@ -60,7 +63,7 @@ pub(crate) async fn next_id(
         kind @ ProblemKind::BodyTooLarge => Problem::new(kind, format!("send no body; {USE_THE_OTHER_ROUTE}")),
         _ => problem,
     })?;
-    answer(&api, &sender, &name, HeaderMap::new()).await
+    witnessed(&api, &sender, api.witnesses.examine(&headers), answer(&api, &sender, &name, headers)).await
 }
 
 /// Issues the ID. The response reuses the memory of `spare`.

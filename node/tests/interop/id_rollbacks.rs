@@ -1,0 +1,61 @@
+//! A client that has kept running reveals a rollback of all machines, and gets no ID twice.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::id_clients::{LANGUAGES, TestClient};
+use crate::support::in_parallel;
+use crate::support::resp::RespClient;
+use crate::support::rollback::Machines;
+use crate::support::trio::KEY;
+
+const PAUSED: &str = "refused 409 namespace-paused";
+
+async fn next(client: &mut TestClient, namespace: &str) -> u64 {
+    let answer = client.ask(&format!("each {namespace}")).await;
+    answer.parse().unwrap_or_else(|_| panic!("{namespace}: {answer}"))
+}
+
+async fn reveals_a_rollback(language: &str, count: usize, with_clocks: bool) {
+    let case = format!("{language}, {count} machines, with clocks: {with_clocks}");
+    let mut machines = Machines::start(count).await;
+    machines.take_snapshots().await;
+    // More IDs than a restart skips.
+    for namespace in ["plain", "ordered"] {
+        let wanted = json!({ "namespace": namespace, "count": 1_000_000, "as": "ranges" });
+        assert_eq!(machines.client().post("/api/v1/ids", &wanted).await.status, 200);
+    }
+    let mut clients = [TestClient::start(language).await, TestClient::start(language).await];
+    let mut scrambled = Vec::new();
+    for client in &mut clients {
+        assert_eq!(client.ask(&format!("open http://{} {KEY} ordered 0 5 20", machines.trio.http[0])).await, "ok");
+        scrambled.push(next(client, "scrambled").await);
+        next(client, "compact").await;
+        next(client, "periodic").await;
+    }
+    machines.roll_back(with_clocks).await;
+
+    for client in &mut clients {
+        // The first request is for a namespace that has no token of its own.
+        assert!(next(client, "plain").await > 1_000_000, "{case}");
+        assert!(next(client, "ordered").await > 1_000_000, "{case}");
+        assert_eq!([client.ask("each compact").await, client.ask("each periodic").await], [PAUSED; 2], "{case}");
+        for _ in 0..20 {
+            let id = next(client, "scrambled").await;
+            assert!(!scrambled.contains(&id), "{case}");
+            scrambled.push(id);
+        }
+    }
+    let _ = tokio::time::timeout(Duration::from_secs(2), std::future::pending::<()>()).await;
+    let mut redis = RespClient::signed_in(&machines.trio.resp[count - 1], KEY).await.unwrap();
+    assert!(redis.number("INCR plain").await > Some(1_000_000), "{case}");
+    assert_eq!(machines.alarms().len(), 1, "{case}");
+}
+
+#[tokio::test]
+async fn every_client_reveals_a_rollback_of_three_members_and_of_one_process() {
+    let machines = [(3, false), (3, true), (1, false), (1, true)];
+    let cases = LANGUAGES.into_iter().flat_map(|language| machines.map(|(count, clocks)| (language, count, clocks)));
+    in_parallel(2, cases, |(language, count, with_clocks)| reveals_a_rollback(language, count, with_clocks)).await;
+}
