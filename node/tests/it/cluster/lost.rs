@@ -58,14 +58,15 @@ async fn after_a_majority_was_lost_a_new_group_repeats_no_code_and_no_id() {
     fleet.allocators.take(1).kill().await;
     for node_id in 1..=3 {
         fs::remove_dir_all(fleet.allocators.data(node_id)).unwrap();
-        fleet.allocators.start(node_id, &["--bootstrap"]).await;
+        fleet.allocators.start(node_id, &[]).await;
     }
-    fleet.allocators.wait_for_leader().await;
+    let said = fleet.allocators.shell(&format!("exec 2>&1\n{}", documented("found the group"))).await;
+    assert!(said.contains("founded group"), "{said}");
     fleet.allocators.shell(&documented("import into the new group")).await;
 
     let database = fleet.database_url();
     let settings = [("DATABASE_URL", database.as_str())];
-    let node = fleet.allocators.serve_links_with(&["--repair-ids"], 2, &settings).await;
+    let node = fleet.allocators.serve_links_with(&[], 2, &settings).await;
     ready(&node).await;
     let client = node.client();
     assert!(draw(&client, 10_000).await.into_iter().all(|id| ids.insert(id)), "an ID was repeated");
