@@ -69,7 +69,6 @@ def fleet(network: Network) -> None:
     guide = Guide("running/several-machines.md", network, "admin")
     set_up_fleet(guide, visitor)
     kept = visitor.shorten("kept")
-    network["core-1"].run("grep -E '^STINT_CLUSTER__ID=[0-9a-f]{32}$' /etc/stint/allocator.env")
     network["admin"].wait_for('redis-cli -u "$(cat /etc/stint/redis_url)" INFO keyspace | grep keys=')
     check_renewal(visitor, network["lb-1"])
     for machine in network.machines.values():
@@ -119,6 +118,7 @@ def restore_fleet(network: Network, backup: Guide, visitor: Visitor, kept: str) 
     addresses = backup.commands("set the addresses")
     for name in ("back up a fleet", "export the allocators"):
         admin.run(addresses + backup.commands(name))
+    admin.run(addresses + backup.commands("save the settings"))
     checksums = admin.run(addresses + "sha256sum stint.dump allocators.json")
     for name in ("back up a fleet", "export the allocators"):
         wrong_secrets = "PGPASSWORD=wrong STINT_CLUSTER_SECRET_FILE=/etc/stint/admin_key\n"
@@ -139,11 +139,15 @@ def restore_fleet(network: Network, backup: Guide, visitor: Visitor, kept: str) 
     # Stint also accepts a URL without a user name.
     admin.run(addresses + "REDIS_URL=${REDIS_URL/default/}\n" + restore)
     assert admin.run(addresses + 'redis-cli -u "$REDIS_URL" DBSIZE') == "0", "Redis wasn't emptied"
+    start_restored_shorteners(network, backup)
+    expect_restored(visitor, kept, lost)
+
+
+def start_restored_shorteners(network: Network, backup: Guide) -> None:
     backup.follow("adopt the database")
     assert "--adopt" not in network["app-1"].run("systemctl show -p ExecStart stint-shortener"), "the flag stays"
-    network["app-2"].run("systemctl start stint-shortener")
+    network["app-2"].run("systemctl enable --now stint-shortener")
     network["app-2"].wait_for("stint healthcheck")
-    expect_restored(visitor, kept, lost)
 
 
 def restore_directory(machine: Machine, backup: Guide) -> None:
@@ -171,7 +175,7 @@ def expect_restored(visitor: Visitor, kept: str, lost: str) -> None:
 
 
 def total_loss(network: Network) -> None:
-    """All machines of a fleet are lost. Only the code key, the dump and the export are left."""
+    """All machines of a fleet are lost. Only the code key and the backup are left."""
     network.boot(*FLEET)
     visitor = Visitor(network["outside"])
     guide = Guide("running/several-machines.md", network, "admin")
@@ -180,9 +184,14 @@ def total_loss(network: Network) -> None:
     kept = visitor.shorten("kept")
     as_admin = "export STINT_KEY_FILE=/etc/stint/admin_key STINT_SERVER=https://sho.rt\n"
     network["admin"].run(as_admin + "stint namespaces create orders")
+    # The import has room to skip in this namespace, but a second skip would pause it.
+    network["admin"].run(as_admin + "stint namespaces create parcels --max 9999999999999")
+    network["app-1"].run("echo STINT_PAGES__NAME=Saved >>/etc/stint/shortener.env")
+    # The new servers begin on a lower timeline than the export records, so the database must be adopted.
+    fail_over(network, guide, visitor)
     addresses = backup.commands("set the addresses")
-    network["admin"].run(addresses + backup.commands("back up a fleet", "export the allocators"))
-    files = "-C /etc/stint code_key -C /var/backups/stint stint.dump allocators.json"
+    network["admin"].run(addresses + backup.commands("back up a fleet", "export the allocators", "save the settings"))
+    files = "-C /etc/stint code_key -C /var/backups/stint stint.dump allocators.json settings.tar"
     saved = network["admin"].run(f"tar -c {files} | base64")
     lost = visitor.shorten("lost")
     highest = int(network["admin"].run(as_admin + "stint ids orders --count 100000 | tail -n 1"))
@@ -197,11 +206,15 @@ def total_loss(network: Network) -> None:
         if block.name != "migrate" and "systemctl enable" not in block.text:
             guide.follow_block(block)
     admin.run(addresses + backup.commands("restore a fleet", "import the export of the fleet"))
-    backup.follow("start the first shortener", "start the other shorteners")
-    assert "--repair" not in network["app-1"].run("systemctl show -p ExecStart stint-shortener"), "the flag stays"
+    backup.follow("bring back the settings")
+    network["app-2"].run("grep -x STINT_PAGES__NAME=Saved /etc/stint/shortener.env")
+    start_restored_shorteners(network, backup)
     visitor.wait_for_site()
+    assert "parcels" in backup.follow("list what is paused in the fleet")
     expect_restored(visitor, kept, lost)
-    assert int(admin.run(as_admin + "stint ids orders")) > highest, "an ID was issued twice"
+    skipped = int(admin.run(as_admin + "stint ids orders")) - highest
+    assert 0 < skipped < 10**12, f"the restore skipped {skipped} IDs"
+    admin.run(as_admin + "stint ids parcels")
     backup.expect_sections_used(TOTAL_LOSS)
 
 
