@@ -141,11 +141,11 @@ def shortener(space: Namespace, client: Client) -> None:
 
 
 def manifests(space: Namespace, client: Client) -> None:
-    """The plain manifests, where someone has forgotten to remove `--bootstrap`."""
+    """The plain manifests."""
     key, line = client.key("billing")
     space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16), "STINT_ADMIN_KEY": ADMIN_KEY})
     text = "---\n".join((CHART.parent / f"{name}.yaml").read_text() for name in ["allocators", "ids-only", "nodes"])
-    text = text.replace("#first: ", "").replace("replicas: 2", "replicas: 1")
+    text = text.replace("replicas: 2", "replicas: 1")
     objects = documents(text.replace("  keys.jsonl: |\n", f"  keys.jsonl: |\n    {json.dumps(line)}\n"))
     for pod in (found["spec"]["template"]["spec"] for found in objects if "template" in found.get("spec", {})):
         pod["containers"][0]["image"] = space.cluster.image
@@ -153,16 +153,14 @@ def manifests(space: Namespace, client: Client) -> None:
         if not space.cluster.has_three_machines:
             pod.pop("affinity", None)
     space.apply(*objects)
+    space.stint_cluster("init --allocators=allocator-1.allocator:7101", "allocator-1")
     space.wait_until_ready("allocator")
-    group = json.loads(space.stint_cluster("status --json"))["cluster_id"]
-    space.kubectl(f"create configmap stint-group --from-literal=STINT_CLUSTER__ID={group}")
     client.create("namespaces", ORDERS)
     expect_first_ids(client, key)
     client.incr(key, "stint-redis")
 
     space.delete("pvc,pods -l app!=client")
-    # The first allocator that reaches both others refuses and exits. They then wait for it.
-    wait_for_log(space, "-l app=allocator", RESTORE)
+    wait_for_log(space, "-l app=allocator", "stint cluster init")
     expect_no_new_namespace(client, ADMIN_KEY, direct=True)
 
 

@@ -1,5 +1,4 @@
-# Three allocators, which give blocks of IDs to the nodes. To found the group, follow "First start" in manifests.md:
-# the lines that begin with `#first:` are only for that.
+# Three allocators, which give blocks of IDs to the nodes. To found the group, follow "First start" in manifests.md.
 
 # The member number of each pod. A number belongs to one volume: if a pod loses its volume, give it a number that was
 # never used.
@@ -86,8 +85,7 @@ spec:
           image: stint:0.1
           args:
             - allocator
-            #first: - --bootstrap
-            #first: - --peers=1=allocator-1.allocator:7101,2=allocator-2.allocator:7101,3=allocator-3.allocator:7101
+            - --peers=1=allocator-1.allocator:7101,2=allocator-2.allocator:7101,3=allocator-3.allocator:7101
           env:
             - name: POD_NAME
               valueFrom:
@@ -99,7 +97,7 @@ spec:
               value: 0.0.0.0:7101
             - name: STINT_CLUSTER__DATA_DIR
               value: /var/lib/stint
-            # Once you have recorded the group, allocators found no other one, not even with --bootstrap.
+            # Optional. With it, empty allocators refuse `stint cluster init`.
             - name: STINT_CLUSTER__ID
               valueFrom:
                 configMapKeyRef:

@@ -93,7 +93,7 @@ monitoring:
 nodes:
   # Set this to null if a HorizontalPodAutoscaler decides.
   replicas: 2
-  # Starts the node with --repair-ids. Only for a restore, with `replicas: 1`: each start skips many IDs.
+  # Starts the node with --repair-ids. Only for a restore without an export, with `replicas: 1`: it skips many IDs.
   repairIds: false
   # Starts the nodes with --adopt-database. Only for one rollout, after a major upgrade, move or restore of Postgres.
   adoptDatabase: false
