@@ -268,18 +268,19 @@ services:
       DATABASE_URL_FILE: /run/secrets/database_url
     healthcheck: { disable: true }
 
+  # Empty allocators wait until `up` or `restore` founds their group.
   # An allocator that replaces a lost one gets another command: see "An allocator's volume is gone" in the README.
   allocator-1:
     <<: *allocator
-    command: ${ALLOCATOR_1_COMMAND:-allocator --node-id 1 --bootstrap --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101}
+    command: ${ALLOCATOR_1_COMMAND:-allocator --node-id 1 --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101}
     volumes: ["allocator-1:/var/lib/stint", *files]
   allocator-2:
     <<: *allocator
-    command: ${ALLOCATOR_2_COMMAND:-allocator --node-id 2 --bootstrap --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101}
+    command: ${ALLOCATOR_2_COMMAND:-allocator --node-id 2 --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101}
     volumes: ["allocator-2:/var/lib/stint", *files]
   allocator-3:
     <<: *allocator
-    command: ${ALLOCATOR_3_COMMAND:-allocator --node-id 3 --bootstrap --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101}
+    command: ${ALLOCATOR_3_COMMAND:-allocator --node-id 3 --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101}
     volumes: ["allocator-3:/var/lib/stint", *files]
 
   # The names show the roles after the first start. After a promotion, another server is the primary.
