@@ -57,7 +57,7 @@ async fn after_a_restore_each_tenant_resumes_above_its_own_id_and_others_only_if
     }
 
     let many: Vec<_> = (0..150).map(|number| format!("{number},{number}")).collect();
-    fs::write(&file, format!("large,9000\nsmall,2\n{}", many.join("\n"))).unwrap();
+    fs::write(&file, format!("large,9000\nsmall,5\n{}", many.join("\n"))).unwrap();
     dev.shell(&commands("running/backup.md", "resume a pattern")).await;
     for (tenant, id) in [("large", 9_002), ("small", 6), ("99", 100), ("new", 1), ("newer", 1)] {
         assert_eq!(next(&client, &format!("tickets.{tenant}")).await, id, "{tenant}");
