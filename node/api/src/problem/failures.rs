@@ -39,7 +39,7 @@ impl Failures {
         Self {
             outages: LogDeduplicator::default(),
             waits: Waits::new(registry),
-            refusals: Refusals::default(),
+            refusals: Refusals::new(registry),
             tracker: registry.failures.clone(),
             crowded_out: registry.loss(DroppedWork::Requests),
             cut_off: registry.loss(DroppedWork::Downloads),

@@ -2,6 +2,7 @@
 //!
 //! A line has the key's name and a namespace that exists, and never a caller's own text. Only keys that Stint has issued
 //! get lines of their own. All unknown keys share one line a minute, so strangers can't fill the log.
+//! Likewise, only a key that has once worked counts for the alert.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use stint_model::ports::coordination::Allocator;
 use stint_model::ports::trace::TraceContext;
 use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{Purpose, Work};
-use stint_telemetry::metrics::Port;
+use stint_telemetry::metrics::{EndedKeyRefusals, Port, Registry};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
@@ -94,7 +95,7 @@ struct First {
 }
 
 /// The refused services of one node. They have their own table, so that they can't crowd out the lines of an outage.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Refusals {
     episodes: LogDeduplicator<Cause>,
     unknown_keys: LogDeduplicator<()>,
@@ -102,9 +103,20 @@ pub(crate) struct Refusals {
     /// only a few.
     unnamed: Mutex<Vec<(First, NamespaceName)>>,
     has_unnamed: Notify,
+    ended_keys: EndedKeyRefusals,
 }
 
 impl Refusals {
+    pub(super) fn new(registry: &Registry) -> Self {
+        Self {
+            episodes: LogDeduplicator::default(),
+            unknown_keys: LogDeduplicator::default(),
+            unnamed: Mutex::default(),
+            has_unnamed: Notify::new(),
+            ended_keys: EndedKeyRefusals::new(registry),
+        }
+    }
+
     /// Logs the problem if it keeps a service from working, unless it repeats an earlier one.
     pub(crate) fn note(&self, refused: &Refused<'_>, problem: &Problem) {
         use ProblemKind::{
@@ -132,10 +144,11 @@ impl Refusals {
         }
     }
 
-    /// Logs that a request lacks a valid API key.
+    /// Logs that a request lacks a valid API key, and counts it if the key has ended.
     pub(crate) fn note_invalid_key(&self, refused: &Refused<'_>) {
         match refused.key {
             Key::Ended(sender) => {
+                self.ended_keys.count(refused.port);
                 self.first(refused, ProblemKind::Unauthorized, sender, sender.namespaces.to_stored())
                     .inspect(log_first);
             }

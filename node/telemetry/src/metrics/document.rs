@@ -9,9 +9,9 @@ use stint_model::domain::certificate::{ServedCertificate, TlsPort};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::{
-    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics,
-    IdMetrics, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SignInMetrics,
-    SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics, round_trip_metrics,
+    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, EndedKeyRefusals, FallbackMetrics,
+    HttpMetrics, IdMetrics, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics,
+    SignInMetrics, SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics, round_trip_metrics,
 };
 
 const HEAD: &str = "# Metrics
@@ -59,6 +59,7 @@ fn register_all(registry: &Registry) {
     http.time("/{code}", Duration::ZERO);
     let admin = AdminMetrics::new(registry);
     AbandonedRequests::new(registry);
+    EndedKeyRefusals::new(registry);
     admin.set_component("database", true);
     admin.set_works("redirects", 1.0);
     admin.set_write_blocker(None);

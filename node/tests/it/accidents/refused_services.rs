@@ -1,9 +1,10 @@
-//! The log names a service that is refused, in a few lines, and has nothing that a caller has made up.
+//! The log names a service that is refused, in a few lines, and has nothing that a caller has made up. A
+//! metric counts the refusals of keys that have ended.
 
 use serde_json::{Value, json};
 
 use crate::support::fleet::Fleet;
-use crate::support::{Client, Cluster, RespClient, create_orders, eventually, free_address, in_parallel, run};
+use crate::support::{Client, Cluster, Program, RespClient, create_orders, eventually, free_address, in_parallel, run};
 
 async fn draw(client: &Client, namespace: &str) -> u16 {
     client.post("/api/v1/ids", &json!({ "namespace": namespace, "count": 10 })).await.status.as_u16()
@@ -19,6 +20,55 @@ fn refusals(cluster: &Cluster) -> Vec<String> {
     all.sort();
     all.dedup();
     all
+}
+
+/// The series of `stint_ended_key_refusals_total`, each as its labels and value.
+async fn ended_key_refusals(node: &Program) -> Vec<String> {
+    let metrics = node.admin_client().get("/metrics").await;
+    let series = metrics.text().lines().filter_map(|line| line.strip_prefix("stint_ended_key_refusals_total"));
+    let mut series: Vec<_> = series.map(str::to_owned).collect();
+    series.sort();
+    series
+}
+
+fn on_ports(http: u64, resp: u64) -> [String; 2] {
+    [format!("{{port=\"http\"}} {http}"), format!("{{port=\"resp\"}} {resp}")]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_keys_that_have_ended_are_counted_and_a_restart_forgets_removed_ones() {
+    let (cluster, resp) = (Cluster::of(1).start_all().await, free_address());
+    let file = cluster.dir.path().join("keys.jsonl").display().to_string();
+    let create = ["keys", "create", "--file", &file, "--name", "shop", "--scopes", "ids", "--namespaces", "orders"];
+    let key = String::from_utf8(run(&create, &[]).await.stdout).unwrap().trim().to_owned();
+    let node = cluster.serve(1, &[("STINT_AUTH__KEYS_PATH", &file), ("STINT_RESP__LISTEN", &resp)]).await;
+    let (admin, shop) = (node.client(), node.client().with_key(Some(&key)));
+    create_orders(&admin).await;
+    let mut redis = RespClient::signed_in(&resp, &key).await.unwrap();
+
+    assert_eq!(draw(&shop, "tickets").await, 403);
+    assert_eq!(draw(&admin.with_key(None), "orders").await, 401);
+    assert_eq!(draw(&admin.with_key(Some("invented")), "orders").await, 401);
+    let mut stranger = RespClient::connect(&resp).await.unwrap();
+    assert!(stranger.ask("AUTH invented").await.starts_with("-WRONGPASS"));
+    assert!(stranger.ask("INCR orders").await.starts_with("-NOAUTH"));
+    assert_eq!(ended_key_refusals(&node).await, on_ports(0, 0));
+
+    std::fs::write(&file, "").unwrap();
+    eventually("the key is removed", || async { draw(&shop, "orders").await == 401 }).await;
+    assert_eq!(draw(&shop, "orders").await, 401);
+    assert_eq!(ended_key_refusals(&node).await, on_ports(2, 0));
+    // The first command finds that the key has ended, and the second one finds the connection signed out.
+    for _ in 0..2 {
+        assert!(redis.ask("INCR orders").await.starts_with("-NOAUTH"));
+    }
+    assert!(RespClient::signed_in(&resp, &key).await.is_none());
+    assert_eq!(ended_key_refusals(&node).await, on_ports(2, 3));
+
+    assert_eq!(node.terminate().await, Some(0));
+    let restarted = cluster.serve(2, &[("STINT_AUTH__KEYS_PATH", &file)]).await;
+    assert_eq!(draw(&restarted.client().with_key(Some(&key)), "orders").await, 401);
+    assert_eq!(ended_key_refusals(&restarted).await, on_ports(0, 0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -92,6 +142,7 @@ async fn a_key_that_was_revoked_in_the_database_is_named() {
     fleet.allocators.wait_for_log("serve-1", &["revoked, expired or removed"]).await;
     assert_eq!(refusals(&fleet.allocators), ["forbidden http old \"blog\" -", "unauthorized http old \"blog\" -"]);
     assert!(!fleet.allocators.log("serve-1").contains("unknown or missing"), "a scanner gets no line");
+    assert_eq!(ended_key_refusals(&fleet.nodes[0]).await, on_ports(1, 0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
