@@ -181,3 +181,40 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintKeysFileBroken",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 25m, exp_samples: []}
+
+  # From 5 to 25 min, a service is refused six times a minute, spread over two nodes and both ports.
+  - name: StintEndedKeyInUse, six refusals a minute
+    interval: 20s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x120'}
+      - {series: 'stint_ended_key_refusals_total{job="stint-shortener",instance="s1:9464",port="http"}', values: '0x15 1+1x59 60x44'}
+      - {series: 'stint_ended_key_refusals_total{job="stint-shortener",instance="s2:9464",port="resp"}', values: '0x15 1+1x59 60x44'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 13m, exp_samples: []}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="StintEndedKeyInUse",severity="ticket"}', value: 1}
+      - {expr: *firing, eval_time: 27m, exp_samples: []}
+
+  # A deployment is refused 500 times at 5 min. From 15 min on, a forgotten script asks four times a minute.
+  - name: StintEndedKeyInUse, a burst and a trickle
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x160'}
+      - {series: 'stint_ended_key_refusals_total{job="stint-shortener",instance="s1:9464",port="http"}', values: '0x19 500x40 501+1x99'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m30s, exp_samples: []}
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 35m, exp_samples: []}
+
+  # Invented keys get 401 too, but don't count as ended.
+  - name: StintEndedKeyInUse, invented keys
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x80'}
+      - {series: 'stint_ended_key_refusals_total{job="stint-shortener",instance="s1:9464",port="http"}', values: '0x80'}
+      - {series: 'stint_http_requests_total{job="stint-shortener",instance="s1:9464",route="/api/v1/ids",status="401"}', values: '0+1000x80'}
+      - {series: 'stint_resp_commands_total{job="stint-shortener",instance="s1:9464",outcome="refused"}', values: '0+1000x80'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: []}

@@ -485,6 +485,19 @@ groups:
           description: The previous keys stay valid, even those that you removed. New nodes don't start.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintkeysfilebroken'
 
+      # Six refusals a minute are enough. The threshold is lower, because a window can end just before a refusal.
+      # A single burst has left the window before the alert fires. Keys that never worked aren't in this metric.
+      - alert: StintEndedKeyInUse
+        expr: sum(rate(stint_ended_key_refusals_total[5m])) * 60 > 5
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $value | printf "%.0f" }} requests a minute are refused because their API key has ended'
+          description: >-
+            A service still uses a key that is revoked, expired or removed. Its calls fail once its reserved IDs are
+            used up. The nodes' logs name the key, in the line "a service was refused".
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintendedkeyinuse'
+
   # --- Allocators -------------------------------------------------------------------------------------------------------
   - name: stint-allocator
     rules:
@@ -634,6 +647,15 @@ groups:
           description: >-
             Requests for their IDs get 409, until an operator resumes them above all IDs that were issued.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnamespacepaused'
+
+      - alert: StintRollbackNoticed
+        expr: max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "The allocators were rolled back, and recovered at {{ $value | humanizeTimestamp }}"
+          description: >-
+            IDs may have been repeated. `stint doctor` names the period to check, and the paused namespaces.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintrollbacknoticed'
 
       # Looks back a day, because the counter starts again at 0 when the member restarts. The alert has no label
       # `instance`, so that it isn't suppressed when the member is stopped (StintNodeDown).
