@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
+	"gorm.io/gorm/clause"
 	"gorm.io/gorm/logger"
 )
 
@@ -20,6 +21,12 @@ type OldOrder struct {
 
 func (OldOrder) TableName() string      { return "orders" }
 func (ExistingOrder) TableName() string { return "orders" }
+
+// upsert inserts the order, or updates the row that has its item.
+func upsert(db *gorm.DB, order any, update clause.OnConflict) error {
+	update.Columns = []clause.Column{{Name: "item"}}
+	return db.Clauses(update).Create(order).Error
+}
 
 func execute[Model any](db *gorm.DB, command, item string, count int, create func(item string) Model) error {
 	order := create(item)
@@ -45,6 +52,12 @@ func execute[Model any](db *gorm.DB, command, item string, count int, create fun
 		return db.Omit("ID").Create(&order).Error
 	case "insert-with-id":
 		return db.Create(&Order{ID: int64(count), Item: item}).Error
+	case "upsert-all":
+		return upsert(db, &order, clause.OnConflict{UpdateAll: true})
+	case "upsert-item":
+		return upsert(db, &order, clause.OnConflict{DoUpdates: clause.AssignmentColumns([]string{"item"})})
+	case "upsert-id":
+		return upsert(db, &order, clause.OnConflict{DoUpdates: clause.AssignmentColumns([]string{"id", "item"})})
 	}
 	panic(command)
 }

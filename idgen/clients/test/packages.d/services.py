@@ -1,8 +1,8 @@
 """Builds and runs services with the recipes for GORM and Hibernate, which keep their connections like real ones.
 
 A service gets the name of a model and the port of Postgres. It reads lines of `COMMAND ITEM COUNT`, where the command
-is `migrate` or `insert`, or `insert-with-id` with the ID as its count. It answers each with `ok`, or with the SQLSTATE
-and the message of Postgres.
+is `migrate` or `insert`, or `insert-with-id` with the ID as its count. GORM's service has more commands. A service
+answers each line with `ok`, or with the SQLSTATE and the message of Postgres.
 """
 from __future__ import annotations
 
