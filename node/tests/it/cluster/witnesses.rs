@@ -5,9 +5,7 @@ use serde_json::{Value, json};
 use super::older_data::{RESTORED, back_up, roll_back};
 use crate::support::fleet::{Fleet, FleetOptions, ready};
 use crate::support::rollback::Machines;
-use crate::support::{
-    Client, Cluster, Response, create_orders, draw, eventually, last_line, run_client,
-};
+use crate::support::{Client, Cluster, Response, create_orders, draw, eventually, last_line, run_client};
 
 const WITNESS: &str = "stint-witness";
 
