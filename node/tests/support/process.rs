@@ -127,12 +127,16 @@ impl Program {
         }
     }
 
-    /// Starts an allocator or a shortener, and waits until it reports that it is running. Its log is appended to `log`.
+    /// Starts a process of any role, and waits until it reports that it is running. Its log is appended to `log`.
     pub(crate) async fn start_role(arguments: &[&str], environment: &[(&str, &str)], log: &Path) -> Self {
         let log = File::options().create(true).append(true).open(log).expect("the log can be written");
         let mut command = command(arguments);
-        let (child, banner) = banner_of(command.envs(environment.iter().copied()).stderr(log), "Metrics").await;
-        let name = if arguments[0] == "serve" { "API" } else { "Allocator" };
+        let (name, last) = match arguments[0] {
+            "dev" => ("Shorten", "curl"),
+            "serve" => ("API", "Metrics"),
+            _ => ("Allocator", "Metrics"),
+        };
+        let (child, banner) = banner_of(command.envs(environment.iter().copied()).stderr(log), last).await;
         let base = value(&banner, name).trim_end_matches("/api/v1/ids").to_owned();
         let key = environment.iter().find(|(name, _)| *name == "STINT_ADMIN_KEY").map_or("", |(_, key)| *key);
         Self { base, admin: admin_of(&banner), key: key.to_owned(), child, banner, log: None }

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 use super::older_data::{RESTORED, back_up, roll_back};
 use crate::support::fleet::{Fleet, FleetOptions, ready};
 use crate::support::rollback::Machines;
-use crate::support::{Client, Cluster, Response, create_orders, draw, eventually, last_line, run_client};
+use crate::support::trio::KEY;
+use crate::support::{Client, Cluster, Response, create_orders, draw, eventually, last_line, run};
 
 const WITNESS: &str = "stint-witness";
 
@@ -21,7 +22,8 @@ async fn get(client: &Client, namespace: &str, count: u64, tokens: &str) -> (u64
 }
 
 async fn findings(machines: &Machines) -> Vec<Value> {
-    let output = run_client(&machines.programs[0], &["doctor", "--json"]).await;
+    let server = format!("http://{}", machines.trio.http[0]);
+    let output = run(&["doctor", "--json"], &[("STINT_SERVER", &server), ("STINT_KEY", KEY)]).await;
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     report["findings"].as_array().unwrap().clone()
 }
