@@ -207,6 +207,15 @@ fn wrong_clocks_and_paused_namespaces_are_findings() {
 }
 
 #[test]
+fn a_bootstrap_flag_is_a_finding_unless_the_member_is_on_loopback() {
+    let mut overview = healthy();
+    overview.condition.may_found_again.insert(2);
+    assert_eq!(overview.findings(), [Finding::MayFoundAgain(vec!["allocator-2:7101".to_owned()])]);
+    overview.allocators.as_mut().unwrap().members[1].address = "127.0.0.1:7102".to_owned();
+    assert_eq!(overview.findings(), []);
+}
+
+#[test]
 fn a_pattern_that_is_paused_or_full_is_found_unless_it_is_closed() {
     let prefix: NamespaceName = "tickets.".parse().unwrap();
     let mut state = stint_idgen::allocator::State::default();

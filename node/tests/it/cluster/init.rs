@@ -75,6 +75,22 @@ async fn a_missing_or_foreign_peer_changes_nothing() {
 }
 
 #[tokio::test]
+async fn an_interrupted_command_can_be_repeated() {
+    let mut cluster = Cluster::of(3);
+    start_waiting(&mut cluster, 1..=3).await;
+    // The command has reached only the first member, which then restarts together with the third.
+    assert_eq!(super::rpc::Caller::operator(&cluster, 1).call("/member/init", "").await.0, 200);
+    for member in [1, 3] {
+        cluster.take(member).kill().await;
+    }
+    for member in [1, 3] {
+        cluster.start(member, &[]).await;
+    }
+    init(&cluster, 0).await;
+    cluster.wait_for_verdict("healthy: the group survives the loss of 1").await;
+}
+
+#[tokio::test]
 async fn a_replacement_with_the_same_peers_waits_to_be_added() {
     let mut cluster = Cluster::of(3);
     start_waiting(&mut cluster, 1..=3).await;

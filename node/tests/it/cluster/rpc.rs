@@ -19,7 +19,7 @@ const WITH_BODY: [&str; 5] =
     ["/member/join", "/allocator/submit", "/allocator/origin", "/allocator/audit", "/allocator/members"];
 
 /// Calls one allocator over one connection, as a member would.
-struct Caller {
+pub(super) struct Caller {
     http: Legacy<HttpConnector, Body>,
     base: String,
     headers: BTreeMap<&'static str, String>,
@@ -34,15 +34,21 @@ impl Caller {
         let status = cluster.status().await.unwrap();
         let members = status["members"].as_array().unwrap();
         let target = members.iter().find(|member| member["node_id"] == node_id).unwrap();
-        let digest: [u8; 32] =
-            Sha256::new().chain_update(b"stint cluster secret\0").chain_update(SECRET).finalize().into();
-        let [high, low] = [0, 16].map(|at| u128::from_be_bytes(digest[at..at + 16].try_into().unwrap()));
-        let headers = BTreeMap::from([
-            ("stint-secret", format!("{high:032x}{low:032x}")),
+        let mut caller = Self::operator(cluster, node_id);
+        caller.headers.extend([
             ("stint-cluster", status["cluster_id"].as_str().unwrap().to_owned()),
             ("stint-sender", format!("9-{}", "ab".repeat(16))),
             ("stint-target", format!("{node_id}-{}", target["incarnation"].as_str().unwrap())),
         ]);
+        caller
+    }
+
+    /// Calls a node with the secret alone.
+    pub(super) fn operator(cluster: &Cluster, node_id: u64) -> Self {
+        let digest: [u8; 32] =
+            Sha256::new().chain_update(b"stint cluster secret\0").chain_update(SECRET).finalize().into();
+        let [high, low] = [0, 16].map(|at| u128::from_be_bytes(digest[at..at + 16].try_into().unwrap()));
+        let headers = BTreeMap::from([("stint-secret", format!("{high:032x}{low:032x}"))]);
         let http = Legacy::builder(TokioExecutor::new()).http2_only(true).build(HttpConnector::new());
         Self { http, base: format!("http://{}", cluster.addresses[&node_id]), headers }
     }
@@ -55,7 +61,7 @@ impl Caller {
         Self { http: self.http.clone(), base: self.base.clone(), headers }
     }
 
-    async fn call(&self, path: &str, body: impl Into<Bytes>) -> Answer {
+    pub(super) async fn call(&self, path: &str, body: impl Into<Bytes>) -> Answer {
         let answer = self.send(path, body).await;
         let word = answer.headers().get("stint-refused").map_or("", |word| word.to_str().unwrap()).to_owned();
         let status = answer.status().as_u16();

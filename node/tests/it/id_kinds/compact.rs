@@ -103,7 +103,9 @@ async fn a_refused_list_of_highest_ids_and_a_dry_run_change_nothing() {
     let dry_run = resume(rows, "--complete --dry-run").await;
     assert!(String::from_utf8_lossy(&dry_run.stdout).contains("tickets.a.b.com"), "{dry_run:?}");
     assert!(String::from_utf8_lossy(&dry_run.stderr).contains("a higher ID than the file (`tickets.7`)"));
+    assert!(last_line(&resume(rows, "--complete").await, 1).contains("IDs would repeat if the file is old"));
     assert_eq!(tenants().await, before);
+    let rows = "7,5\nMüller,5\na@b.com,30".as_bytes();
     for round in 0..2 {
         assert!(resume(rows, "--complete").await.status.success());
         for (tenant, id) in [("7", 6), ("m..ller", 6), ("a.b.com", 31)] {

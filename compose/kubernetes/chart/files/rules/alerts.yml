@@ -635,6 +635,15 @@ groups:
             Requests for their IDs get 409, until an operator resumes them above all IDs that were issued.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnamespacepaused'
 
+      - alert: StintRollbackNoticed
+        expr: max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "The allocators were rolled back, and recovered at {{ $value | humanizeTimestamp }}"
+          description: >-
+            IDs may have been repeated. `stint doctor` names the period to check, and the paused namespaces.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintrollbacknoticed'
+
       # Looks back a day, because the counter starts again at 0 when the member restarts. The alert has no label
       # `instance`, so that it isn't suppressed when the member is stopped (StintNodeDown).
       - alert: StintAuditViolation
