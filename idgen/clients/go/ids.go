@@ -134,8 +134,7 @@ type IDs struct {
 	hasRanges  bool // whether it has ever received any; the same
 
 	mutex        sync.Mutex
-	changed      chan struct{} // closed and replaced to wake all waiting calls
-	calls        list.List     // each *call that waits, the oldest first
+	calls        list.List // each *call that waits, the oldest first
 	ranges       []idRange
 	maxCount     int
 	left         int
@@ -185,6 +184,7 @@ type call struct {
 	place *list.Element
 	id    int64
 	hasID bool
+	woken chan struct{} // has room for one signal
 	// A number that is requested later would probably arrive after the call has given up, and be lost.
 	sendBy time.Time // zero without a deadline
 }
@@ -235,7 +235,7 @@ func newIDs(config Config, shared *cluster) *IDs {
 	}
 	key := strings.Trim(config.Key, " \t\r\n") // Keys from files end with a line break.
 	config.Key = ""
-	ids := &IDs{config: config, maxAge: maxAge, changed: make(chan struct{}), size: 10, usedSince: time.Now()}
+	ids := &IDs{config: config, maxAge: maxAge, size: 10, usedSince: time.Now()}
 	ids.key, ids.failure, ids.maxCount = func() string { return key }, errNoAnswer, maxCount
 	if strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) >= 0 {
 		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
@@ -364,7 +364,7 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 
 // wait is Next for a call that has found no IDs. It holds the mutex, except while it waits.
 func (ids *IDs) wait(ctx context.Context) (int64, error) {
-	waiting := &call{}
+	waiting := &call{woken: make(chan struct{}, 1)}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		waiting.sendBy = deadline.Add(-time.Until(deadline) / 10)
 	}
@@ -372,8 +372,6 @@ func (ids *IDs) wait(ctx context.Context) (int64, error) {
 	defer ids.calls.Remove(waiting.place)
 	for !waiting.hasID {
 		switch {
-		case ids.hasIDs():
-			return ids.take(), nil
 		case ids.closing.Err() != nil:
 			return 0, ErrClosed
 		case time.Now().Before(ids.refusedUntil):
@@ -382,10 +380,9 @@ func (ids *IDs) wait(ctx context.Context) (int64, error) {
 			return 0, &UnavailableError{ctx.Err(), ids.failure}
 		}
 		ids.refill()
-		changed := ids.changed
 		ids.mutex.Unlock()
 		select {
-		case <-changed:
+		case <-waiting.woken:
 		case <-ctx.Done():
 		}
 		ids.mutex.Lock()
@@ -456,12 +453,27 @@ func (ids *IDs) Close() {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
 	ids.ranges = nil
-	ids.wake()
+	ids.wakeAll()
 }
 
-func (ids *IDs) wake() {
-	close(ids.changed)
-	ids.changed = make(chan struct{})
+func (ids *IDs) wakeAll() {
+	for place := ids.calls.Front(); place != nil; place = place.Next() {
+		place.Value.(*call).wake()
+	}
+}
+
+// serve ends the wait of one call. The others stay asleep, because there may be thousands.
+func (ids *IDs) serve(served *call, id int64) {
+	served.id, served.hasID = id, true
+	ids.calls.Remove(served.place)
+	served.wake()
+}
+
+func (c *call) wake() {
+	select {
+	case c.woken <- struct{}{}:
+	default: // It already has a signal.
+	}
 }
 
 // refill requests more IDs in the background, unless a request is in progress or was just refused.
@@ -571,8 +583,9 @@ func (ids *IDs) demand(count int) (calls []*call, asked int, isWanted bool) {
 	}
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
+	now := time.Now()
 	for place := ids.calls.Front(); place != nil && len(calls) < count; place = place.Next() {
-		if waiting := place.Value.(*call); waiting.sendBy.IsZero() || time.Now().Before(waiting.sendBy) {
+		if waiting := place.Value.(*call); waiting.sendBy.IsZero() || now.Before(waiting.sendBy) {
 			calls = append(calls, waiting)
 		}
 	}
@@ -603,7 +616,8 @@ func (ids *IDs) noteFailure(failed *route, err error, isRefused bool) int {
 	return fewest
 }
 
-// finish gives the IDs to the calls for which they were requested, or reserves them if there are none.
+// finish gives the IDs to the calls for which they were requested, or reserves them if there are none. If calls
+// still wait afterwards, it starts the next refill.
 func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *RefusedError) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
@@ -611,8 +625,8 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 		ids.failure = errNoAnswer
 	}
 	for _, served := range calls {
-		served.id, served.hasID, ranges = int64(ranges[0].Start), true, ranges[1:]
-		ids.calls.Remove(served.place)
+		ids.serve(served, int64(ranges[0].Start))
+		ranges = ranges[1:]
 	}
 	highest, isScrambled := uint64(0), false
 	for _, received := range ranges {
@@ -638,7 +652,14 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 		ids.refusedUntil = time.Now().Add(time.Second)
 	}
 	ids.size, ids.isRefilling = count, false
-	ids.wake()
+	for ids.calls.Len() > 0 && ids.hasIDs() {
+		ids.serve(ids.calls.Front().Value.(*call), ids.take())
+	}
+	if refused != nil {
+		ids.wakeAll()
+	} else if ids.calls.Len() > 0 && ids.closing.Err() == nil {
+		ids.refill()
+	}
 }
 
 // post requests IDs from one server. After an error, don't ask it again before the returned time has passed.

@@ -206,7 +206,7 @@ class Ids {
   #options;
   #maxAge;
   #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
-  #calls = new Set(); // { id, sendBy } of each call that waits, the oldest first
+  #calls = new Set(); // { id, sendBy, wake } of each call that waits, the oldest first
   #isOnDemand; // by choice, or once Stint has said that these IDs can't be reserved
   #hasRanges = false; // whether it has ever received any
   #maxCount = MAX_COUNT;
@@ -227,7 +227,7 @@ class Ids {
   #failures = new Map(); // the last one of each server, since IDs last arrived
   #due; // when this namespace may ask each server again
   #slotUses = 0; // the attempts with the current slot; 0 without a slot
-  #waiting = new Set();
+  #pause = { wake: undefined }; // of the refill, until a server is due
 
   /**
    * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
@@ -301,7 +301,8 @@ class Ids {
     this.#isClosed = true;
     this.#ranges = [];
     for (const server of this.#cluster.servers) server.disconnect();
-    this.#wake();
+    this.#pause.wake?.();
+    this.#wakeCalls();
   }
 
   /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
@@ -336,7 +337,7 @@ class Ids {
     let now = performance.now();
     const deadline = now + this.#options.patience;
     // A number that is requested after `sendBy` would probably arrive after the call has given up, and be lost.
-    const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience };
+    const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience, wake: undefined };
     this.#calls.add(call);
     try {
       while (call.id === undefined) {
@@ -347,9 +348,8 @@ class Ids {
           throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
         }
         this.#refill();
-        await this.#change(deadline - now);
+        await this.#sleep(call, deadline - now);
         now = performance.now();
-        call.id ??= this.#take();
       }
       return call.id;
     } finally {
@@ -394,7 +394,7 @@ class Ids {
       await this.#waitForSlot();
       if (this.#isClosed) return this.#releaseSlot();
       const began = performance.now();
-      const calls = this.#isOnDemand ? [...this.#calls].filter((call) => began < call.sendBy).slice(0, count) : [];
+      const calls = this.#isOnDemand ? this.#oldestCalls(count, began) : [];
       const asked = this.#isOnDemand ? calls.length : count;
       if (asked === 0) {
         if (this.#calls.size === 0) return this.#finish([], undefined, count); // All calls have given up.
@@ -421,10 +421,7 @@ class Ids {
         if (ranges.length > 0) {
           this.#cluster.renewTokens(answer.sent, answer.witness);
           this.#failures.clear();
-          for (const [place, call] of calls.entries()) {
-            call.id = ranges[place].next;
-            this.#calls.delete(call);
-          }
+          for (const [place, call] of calls.entries()) this.#serve(call, ranges[place].next);
           return this.#finish(this.#isOnDemand ? [] : ranges, undefined, count);
         }
         const problem = this.#problem(status, answer.body);
@@ -460,6 +457,23 @@ class Ids {
     }
   }
 
+  /** Returns at most `count` calls for which a request is still in time. */
+  #oldestCalls(count, now) {
+    const oldest = [];
+    for (const call of this.#calls) {
+      if (oldest.length === count) break;
+      if (now < call.sendBy) oldest.push(call);
+    }
+    return oldest;
+  }
+
+  /** Ends the wait of one call. The others stay asleep, because there may be thousands. */
+  #serve(call, id) {
+    call.id = id;
+    this.#calls.delete(call);
+    call.wake();
+  }
+
   /** Each request keeps the process running, so a script would never end if a refill went on without calls. */
   #waitForCall() {
     this.#releaseSlot();
@@ -473,7 +487,7 @@ class Ids {
     const due = Math.min(...this.#due.values());
     // A slot lasts for one round of the servers, so that a failover doesn't queue again.
     if (performance.now() < due || this.#slotUses > this.#due.size) this.#releaseSlot();
-    while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
+    while (!this.#isClosed && performance.now() < due) await this.#sleep(this.#pause, due - performance.now());
     if (this.#slotUses === 0) {
       if (!this.#hasRanges) await this.#cluster.unreservedSlots.acquire();
       await this.#cluster.slots.acquire();
@@ -519,7 +533,13 @@ class Ids {
     this.#size = count;
     this.#isRefilling = false;
     this.#isWanted = false;
-    this.#wake();
+    for (const call of this.#calls) {
+      const id = this.#left > 0 ? this.#take() : undefined;
+      if (id === undefined) break;
+      this.#serve(call, id);
+    }
+    if (refusal) this.#wakeCalls();
+    else if (this.#calls.size > 0 && !this.#isClosed) this.#refill();
   }
 
   async #post(server, count, tokens) {
@@ -561,22 +581,20 @@ class Ids {
     return { status: answer.status, retryAfter, body, sent: tokens, witness };
   }
 
-  /** Waits until something changes, at most `ms`. In the background, this doesn't keep the process running. */
-  #change(ms, isBackground = false) {
+  /** Waits for `sleeper.wake()`, at most `ms`. The pause of a refill doesn't keep the process running. */
+  #sleep(sleeper, ms) {
     return new Promise((resolve) => {
-      const done = () => {
+      const timer = setTimeout(resolve, ms);
+      if (sleeper === this.#pause) timer.unref?.();
+      sleeper.wake = () => {
         clearTimeout(timer);
-        this.#waiting.delete(done);
         resolve();
       };
-      const timer = setTimeout(done, ms);
-      if (isBackground) timer.unref?.();
-      this.#waiting.add(done);
     });
   }
 
-  #wake() {
-    for (const done of this.#waiting) done();
+  #wakeCalls() {
+    for (const call of this.#calls) call.wake();
   }
 }
 

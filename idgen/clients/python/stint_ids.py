@@ -14,8 +14,8 @@ import asyncio
 import collections
 import contextlib
 import copy
-import functools
 import http.client
+import itertools
 import json
 import math
 import operator
@@ -156,7 +156,7 @@ class Ids:
             while True:
                 woken = threading.Lock()  # A `Condition` breaks if `gevent.Timeout` interrupts it.
                 woken.acquire()
-                if (number := call.poll(woken.release)) is not None:
+                if (number := call.poll(woken)) is not None:
                     return number
                 woken.acquire(timeout=call.time_left())
 
@@ -169,11 +169,16 @@ class Ids:
         if (number := self._reserved().next()) is not None:
             return number
         with _Call(self) as call:
+            loop = asyncio.get_running_loop()
             while True:
-                woken = asyncio.get_running_loop().create_future()
-                if (number := call.poll(functools.partial(_resolve, woken))) is not None:
+                woken = loop.create_future()
+                if (number := call.poll(woken)) is not None:
                     return number
-                await asyncio.wait([woken], timeout=call.time_left())
+                timer = loop.call_later(call.time_left(), _resolve, [woken])
+                try:
+                    await woken
+                finally:
+                    timer.cancel()
 
     async def text_async(self, prefix: str) -> str:
         """Like `text`, but other tasks of asyncio run while it waits."""
@@ -268,7 +273,7 @@ class _Call:
     def __init__(self, ids: Ids) -> None:
         self.reserved = ids._reserved()
         self.number: int | None = None
-        self.wake: Callable[[], None] | None = None  # ends its current wait
+        self.woken: threading.Lock | asyncio.Future[None] | None = None  # what it is waiting for
         self.deadline = time.monotonic() + ids._patience
         # A number that is requested later would probably arrive after the call has given up, and be lost.
         self.send_by = time.monotonic() + 0.9 * ids._patience
@@ -279,12 +284,12 @@ class _Call:
     def __exit__(self, *_: object) -> None:
         self.reserved.calls.pop(self, None)
 
-    def poll(self, wake: Callable[[], None]) -> int | None:
-        """Returns the ID, or raises the error. Otherwise, `wake` is called after the next change."""
+    def poll(self, woken: threading.Lock | asyncio.Future[None]) -> int | None:
+        """Returns the ID, or raises the error. Otherwise, `woken` is released or resolved when to poll again."""
         while True:
             if self.reserved.cluster.is_inherited():
                 self.reserved, self.number = self.reserved.ids._reserved(), None
-            number = self.reserved.poll(self, wake)
+            number = self.reserved.poll(self, woken)
             if not self.reserved.cluster.is_inherited():
                 return number
 
@@ -494,7 +499,7 @@ class _Reserved:
         """Returns whether even the newest IDs have reached half of their age."""
         return self.ranges[-1][1] - time.monotonic() < self.ids._max_age / 2
 
-    def poll(self, call: _Call, wake: Callable[[], None]) -> int | None:
+    def poll(self, call: _Call, woken: threading.Lock | asyncio.Future[None]) -> int | None:
         try:
             with self.lock:
                 if call.number is None:
@@ -502,7 +507,7 @@ class _Reserved:
                 if call.number is None:
                     self.refill_or_raise(call.deadline)
                     self.calls[call] = None
-                    call.wake = wake
+                    call.woken = woken
                 number = call.number
         except BaseException:
             self.unlock()
@@ -520,11 +525,12 @@ class _Reserved:
             failures = "; ".join(self.failures.values()) or "no server has answered yet"
             raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
 
-    def wake(self) -> None:
-        for call in self.calls.copy():
-            wake, call.wake = call.wake, None
-            if wake:
-                wake()
+    def oldest_calls(self, count: int, is_wanted: Callable[[_Call], bool]) -> list[_Call]:
+        """Doesn't copy the queue, which may have thousands of calls."""
+        with self.lock:
+            while True:
+                with contextlib.suppress(RuntimeError):  # A call has left meanwhile.
+                    return list(itertools.islice(filter(is_wanted, self.calls), count))
 
     def status(self) -> Status:
         try:
@@ -541,7 +547,7 @@ class _Reserved:
         try:
             with self.lock:
                 self.ranges.clear()
-                self.wake()
+                _wake(self.calls.copy())
         except BaseException:
             self.unlock()
             raise
@@ -603,7 +609,7 @@ class _Reserved:
             with self.lock:
                 if self.refiller is threading.current_thread():
                     self.refiller = None
-                    self.wake()
+                    _wake(self.calls.copy())
 
     def request(self, count: int) -> None:
         """Asks the servers until one issues IDs or all refuse."""
@@ -616,13 +622,12 @@ class _Reserved:
         self.due = {server: due if due > time.monotonic() else 0 for server, due in self.due.items()}
         while self.wait_for_slot():
             began = time.monotonic()
-            with self.lock:  # An interrupted call may have stayed in `calls`.
-                waiting = [call for call in self.calls.copy() if self.is_on_demand and began < call.deadline]
-            calls = [call for call in waiting if began < call.send_by][:count]
+            calls = self.oldest_calls(count, lambda call: time.monotonic() < call.send_by) if self.is_on_demand else []
             asked = len(calls) if self.is_on_demand else count
-            if asked == 0 and not waiting:  # All calls have given up.
+            # An interrupted call may have stayed in `calls`, so its deadline decides whether it has given up.
+            if asked == 0 and not self.oldest_calls(1, lambda call: time.monotonic() < call.deadline):
                 break
-            if asked == 0:  # They are about to, but new ones may come.
+            if asked == 0:  # All calls are about to give up, but new ones may come.
                 self.due = {server: max(due, began + 0.02) for server, due in self.due.items()}
                 continue
             if (server := self.cluster.choose(self.due, self.has_ranges)) is None:
@@ -700,9 +705,10 @@ class _Reserved:
     ) -> None:
         """Gives the IDs to the calls for which they were requested, or reserves them if there are none."""
         starts = [part[0] for part in ranges]
+        served = calls if ranges and not self.cluster.is_inherited() else []
         with self.lock:
-            self.wake()  # The calls need the lock, so they see all of the following.
-            for call, number in zip([] if self.cluster.is_inherited() else calls, starts):
+            _wake(served or self.calls.copy())  # The calls need the lock, so they see all of the following.
+            for call, number in zip(served, starts):
                 call.number = number
                 self.calls.pop(call, None)
             if not calls and not self.ids._is_closed:
@@ -717,6 +723,8 @@ class _Reserved:
             self.size, self.refiller = count, None
             if ranges:  # Otherwise, a call that is just giving up still needs them.
                 self.failures.clear()
+            if served and self.calls and not self.ids._is_closed:  # The other calls have stayed asleep.
+                self.refill()
 
     def is_misdirected(self, answer: dict[str, Any]) -> bool:
         return answer.get("namespace") not in (None, self.ids._namespace)
@@ -771,9 +779,23 @@ class _Reserved:
         return _Answer(answer.status, retry_after, fields, tokens, list(filter(_TOKEN.fullmatch, values)))
 
 
-def _resolve(future: asyncio.Future[None]) -> None:
-    with contextlib.suppress(RuntimeError):  # Its loop is closed.
-        future.get_loop().call_soon_threadsafe(future.set_result, None)
+def _wake(calls: Iterable[_Call]) -> None:
+    by_loop = collections.defaultdict(list)  # Each message to an event loop costs a system call.
+    for call in calls:
+        woken, call.woken = call.woken, None
+        if isinstance(woken, asyncio.Future):
+            by_loop[woken.get_loop()].append(woken)
+        elif woken is not None:
+            woken.release()
+    for loop, futures in by_loop.items():
+        with contextlib.suppress(RuntimeError):  # It is closed.
+            loop.call_soon_threadsafe(_resolve, futures)
+
+
+def _resolve(futures: list[asyncio.Future[None]]) -> None:
+    for future in futures:
+        if not future.done():
+            future.set_result(None)
 
 
 def _parse(body: bytes) -> dict[str, Any]:

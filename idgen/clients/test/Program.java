@@ -30,6 +30,7 @@ import stint.Ids;
 public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
   private static final List<CompletableFuture<String>> STARTED = new ArrayList<>();
+  private static final List<CompletableFuture<Long>> FUTURES = new ArrayList<>();
   private static final ExecutorService MANY = Executors.newCachedThreadPool();
   private static final AtomicLong COUNTER = new AtomicLong();
   private static String namespace;
@@ -71,6 +72,9 @@ public class Program {
         case "join" -> join();
         case "next" -> next(Integer.parseInt(line[1]));
         case "each" -> String.join(" ", Stream.of(line[1].split(",")).map(name -> "" + client.next(name)).toList());
+        case "burst" -> burst(Integer.parseInt(line[1]));
+        case "async" -> startAsync(line[1].split(","), line.length > 2);
+        case "cancel" -> String.valueOf(FUTURES.remove(0).cancel(false));
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "repeat" -> repeat(line[1].equals("id"), Integer.parseInt(line[2]));
         case "text" -> line.length > 2 ? client.text(line[2], line[1]) : ids.text(line[1]);
@@ -117,9 +121,29 @@ public class Program {
     return "ok";
   }
 
+  private static String startAsync(String[] namespaces, boolean isNested) {
+    for (String name : namespaces) {
+      CompletableFuture<Long> future = client.nextAsync(name);
+      FUTURES.add(future);
+      var text = future.thenApply(id -> isNested ? id + " " + client.next(name) : "" + id);
+      STARTED.add(text.exceptionally(error -> error.getCause().getClass().getSimpleName()));
+    }
+    return "ok";
+  }
+
+  private static String burst(int count) {
+    var calls = Stream.generate(ids::nextAsync).limit(count).toList();
+    return String.join(" ", calls.stream().map(call -> call.handle(Program::shown).join()).toList());
+  }
+
+  private static String shown(Long id, Throwable error) {
+    return error == null ? "" + id : "failed";
+  }
+
   private static String join() {
     var results = STARTED.stream().map(CompletableFuture::join).toList();
     STARTED.clear();
+    FUTURES.clear();
     return String.join(" ", results);
   }
 

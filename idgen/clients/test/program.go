@@ -88,6 +88,10 @@ func run(line []string) (string, error) {
 	case "next":
 		count, _ := strconv.Atoi(line[1])
 		return next(ctx, count)
+	case "burst", "sleeps":
+		count, _ := strconv.Atoi(line[1])
+		results, sleeps := burst(ctx, count)
+		return map[string]string{"burst": strings.Join(results, " "), "sleeps": fmt.Sprint(sleeps)}[line[0]], nil
 	case "runs":
 		count, _ := strconv.Atoi(line[1])
 		return runs(ctx, count)
@@ -138,6 +142,35 @@ func join() string {
 	}
 	started = nil
 	return strings.Join(results, " ")
+}
+
+// counting is a context that counts how often a call waits for it.
+type counting struct {
+	context.Context
+	sleeps atomic.Int64
+}
+
+func (c *counting) Done() <-chan struct{} {
+	c.sleeps.Add(1)
+	return c.Context.Done()
+}
+
+func burst(ctx context.Context, count int) ([]string, int64) {
+	counted := &counting{Context: ctx}
+	results := make([]string, count)
+	var drawing sync.WaitGroup
+	drawing.Add(count)
+	for i := range results {
+		go func(i int) {
+			defer drawing.Done()
+			results[i] = "failed"
+			if id, err := ids.Next(counted); err == nil {
+				results[i] = fmt.Sprint(id)
+			}
+		}(i)
+	}
+	drawing.Wait()
+	return results, counted.sleeps.Load()
 }
 
 func seconds(text string) time.Duration {

@@ -36,6 +36,21 @@ const commands = {
     return 'ok';
   },
   join: async () => (await Promise.all(started.splice(0))).join(' '),
+  async burst(count) {
+    const calls = Array.from({ length: count }, () => ids.next().catch(() => 'failed'));
+    return (await Promise.all(calls)).join(' ');
+  },
+  async sleeps(count) {
+    const original = setTimeout;
+    let timers = 0;
+    globalThis.setTimeout = (...rest) => {
+      timers += 1;
+      return original(...rest);
+    };
+    await commands.burst(count);
+    globalThis.setTimeout = original;
+    return `${timers}`;
+  },
   async repeat(what, count) {
     let last;
     if (what === 'id') for (let i = Number(count); i > 0; i--) last = await withNumbers.next();

@@ -8,6 +8,11 @@ It reads commands from stdin and answers each with a line:
     each NAMESPACES                                        a new ID of each, from one client for all namespaces
     start NAMESPACES                                       ok; like `each`, but all at once and in the background
     join                                                   the result of each started call: an ID, or `failed`
+    burst COUNT                                            the results of so many calls at once, async where possible
+    sleeps COUNT                                           how often so many calls at once have begun to wait (not Java)
+    async NAMESPACES [nested]                              ok; like `start` with `nextAsync`, but a failure shows its
+                                                           class. With `nested`, a callback calls `next` (only Java)
+    cancel                                                 whether it cancelled the oldest of these calls (only Java)
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
     threads id|each|atomic THREADS COUNT                   ok, after each thread has taken COUNT IDs from the client,
                                                            from that for all namespaces, or from a bare counter
@@ -43,6 +48,7 @@ import pickle
 import sys
 import threading
 import traceback
+import unittest.mock
 import urllib.parse
 import uuid
 
@@ -63,6 +69,23 @@ def draw_in_threads(count):
     parts = [threads.submit(way, count // 4) for way in ways]
     concurrent.futures.wait(parts)  # After an error, no call may go on into the next command.
     return [number for part in parts for number in part.result()]
+
+
+async def burst(count):
+    results = await asyncio.gather(*(ids.next_async() for _ in range(count)), return_exceptions=True)
+    return ["failed" if isinstance(result, Exception) else result for result in results]
+
+
+def sleeps(count):
+    original, waits = stint_ids._Call.time_left, itertools.count()
+
+    def time_left(call):
+        next(waits)
+        return original(call)
+
+    with unittest.mock.patch.object(stint_ids._Call, "time_left", time_left):
+        asyncio.run(burst(count))
+    return next(waits)
 
 
 def repeat_in_threads(make, number, count):
@@ -166,6 +189,10 @@ for line in sys.stdin:
             answer = [client.next(namespace) for namespace in arguments[0].split(",")]
         elif command == "next":
             answer = draw_in_threads(int(arguments[0]))
+        elif command == "burst":
+            answer = asyncio.run(burst(int(arguments[0])))
+        elif command == "sleeps":
+            answer = [sleeps(int(arguments[0]))]
         elif command == "runs":
             answer = runs(int(arguments[0]))
         elif command == "repeat":

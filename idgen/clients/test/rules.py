@@ -11,6 +11,7 @@ import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
+from bursts import Bursts, JavaFutures
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
 from kinds import Kinds
@@ -23,7 +24,7 @@ from witnesses import PythonWitnesses, Witnesses
 DEADLINE = 30
 
 
-class Rules(Kinds, Tenants, Connections, Reserves, Witnesses):
+class Rules(Bursts, Kinds, Tenants, Connections, Reserves, Witnesses):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -393,7 +394,7 @@ class JavaScript(JavaScriptConnections, Rules, OwnPool, SharingThreads, unittest
     pass
 
 
-class Java(Rules, JavaReserves, JavaExhaustion, Serializing, SharingThreads, unittest.TestCase):
+class Java(JavaFutures, Rules, JavaReserves, JavaExhaustion, Serializing, SharingThreads, unittest.TestCase):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
         self.ask(f"locale {locale}")

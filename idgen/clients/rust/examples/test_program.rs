@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 use std::io::{self, Read as _, Write as _};
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, JoinHandle, Thread};
 use std::time::Duration;
@@ -62,6 +62,8 @@ impl Program {
                 let results = self.started.drain(..).map(|call| call.join().expect("no call panics"));
                 return Ok(results.collect::<Vec<_>>().join(" "));
             }
+            ["burst", count] => return Ok(burst(ids()?, number(count)).0.join(" ")),
+            ["sleeps", count] => return Ok(burst(ids()?, number(count)).1.to_string()),
             ["runs", count] => return runs(ids()?, number(count)),
             ["repeat", "id", count] => {
                 let ids = ids()?;
@@ -157,6 +159,34 @@ fn next(ids: &Ids, count: usize) -> Result<String, Error> {
     });
     let parts = threads.map(|thread| thread.join().expect("no call panics"));
     Ok(parts.into_iter().collect::<Result<Vec<_>, Error>>()?.concat().join(" "))
+}
+
+/// Makes all calls at once. Returns their results, and how often they had to wait.
+fn burst(ids: &Ids, count: usize) -> (Vec<String>, usize) {
+    struct Task(usize, mpsc::Sender<usize>);
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {
+            self.1.send(self.0).unwrap_or_default(); // The burst may be over.
+        }
+    }
+    let (sender, woken) = mpsc::channel();
+    let mut calls: Vec<_> = (0..count).map(|_| Some(Box::pin(ids.next_async()))).collect();
+    let mut results = Vec::new();
+    let mut sleeps = 0;
+    for place in (0..count).chain(woken) {
+        let Some(call) = &mut calls[place] else { continue };
+        let waker = Waker::from(Arc::new(Task(place, sender.clone())));
+        let Poll::Ready(result) = call.as_mut().poll(&mut Context::from_waker(&waker)) else {
+            sleeps += 1;
+            continue;
+        };
+        calls[place] = None;
+        results.push(result.map_or_else(|_| "failed".to_owned(), |id| id.to_string()));
+        if results.len() == count {
+            break;
+        }
+    }
+    (results, sleeps)
 }
 
 fn runs(ids: &Ids, count: usize) -> Result<String, Error> {

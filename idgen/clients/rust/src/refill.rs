@@ -44,18 +44,25 @@ impl Refill {
         Self { due, cluster, namespace, was_refused: false, has_ranges: false, form }
     }
 
-    /// Requests `count` IDs and delivers the answer, unless the client is closed.
+    /// Requests `count` IDs, and more for as long as calls wait for their own.
     pub(crate) fn fill(&mut self, shared: &Shared, mut count: u64) {
+        while let Some(next) = self.fill_once(shared, count) {
+            count = next;
+        }
+    }
+
+    /// Requests `count` IDs and delivers the answer, unless the client is closed. Returns the next count, if any.
+    fn fill_once(&mut self, shared: &Shared, mut count: u64) -> Option<u64> {
         // If the previous refill was refused too, one refusal from each server is enough.
         let needed = if self.was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.due.len()) };
         // Failures of earlier refills count only while their pause lasts.
         for due in &mut self.due {
             due.take_if(|due| *due <= Instant::now());
         }
-        let Some(answer) = self.request(shared, &mut count, needed) else { return };
+        let answer = self.request(shared, &mut count, needed)?;
         self.was_refused = answer.is_err();
         self.has_ranges |= answer.as_ref().is_ok_and(|ranges| !ranges.is_empty());
-        shared.deliver(count, answer);
+        shared.deliver(count, answer)
     }
 
     /// Asks the servers until one issues IDs, or each has refused `needed` times in a row. Lowers `count` if fewer IDs

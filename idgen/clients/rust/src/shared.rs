@@ -1,7 +1,7 @@
 //! The state that callers share with a namespace's background threads. Callers take IDs and start refills. Nobody holds
 //! the lock during a request, or while waking or dropping a waker, which runs other people's code.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ pub(crate) struct Shared {
     state: Mutex<State>,
     /// Locked by the background thread of the current refill.
     refill: Mutex<Fill>,
-    /// Notified of everything that a blocking call or a thread may wait for.
+    /// Notified of everything that the refill thread or the timer thread may wait for.
     changed: Condvar,
 }
 
@@ -34,8 +34,8 @@ struct State {
     refusal: Option<(Problem, Instant)>,
     /// Each server's last error since IDs last arrived.
     failures: Vec<String>,
-    /// All calls that wait for an ID.
-    calls: BTreeSet<Ticket>,
+    /// All calls that wait for an ID. Each blocking one has its own condition variable, so that it can be woken alone.
+    calls: BTreeMap<Ticket, Option<Arc<Condvar>>>,
     /// For namespaces whose IDs can't be reserved: the ID fetched for each waiting call, until the call picks it up.
     /// Each ID was requested after its call began.
     served: BTreeMap<Ticket, i64>,
@@ -76,16 +76,18 @@ impl Shared {
     }
 
     pub(crate) fn next(self: &Arc<Self>) -> Result<i64, Error> {
-        let (mut state, mut ticket) = (self.lock(), None);
+        let mut state = self.lock();
+        if let Some(result) = self.take(&mut state, None) {
+            return result;
+        }
+        let woken = Arc::new(Condvar::new());
+        let ticket @ (deadline, _) = self.enter(&mut state, Some(Arc::clone(&woken)));
         loop {
-            if let Some(result) = self.take(&mut state, ticket) {
-                if let Some(ticket) = ticket {
-                    state.calls.remove(&ticket);
-                }
+            state = wait(&woken, state, Some(deadline));
+            if let Some(result) = self.take(&mut state, Some(ticket)) {
+                state.calls.remove(&ticket);
                 return result;
             }
-            let (deadline, _) = *ticket.get_or_insert_with(|| self.enter(&mut state));
-            state = self.wait(state, Some(deadline));
         }
     }
 
@@ -108,10 +110,10 @@ impl Shared {
     }
 
     /// Registers a waiting call, and returns its ticket.
-    fn enter(&self, state: &mut State) -> Ticket {
+    fn enter(&self, state: &mut State, woken: Option<Arc<Condvar>>) -> Ticket {
         state.tickets += 1;
         let ticket = (Instant::now() + self.patience, state.tickets);
-        state.calls.insert(ticket);
+        state.calls.insert(ticket, woken);
         ticket
     }
 
@@ -149,19 +151,20 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Releases the lock until something changes, or at most until the deadline.
-    fn wait<'a>(&self, state: MutexGuard<'a, State>, deadline: Option<Instant>) -> MutexGuard<'a, State> {
-        match deadline.map(|deadline| deadline.saturating_duration_since(Instant::now())) {
-            Some(time) => self.changed.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0,
-            None => self.changed.wait(state).unwrap_or_else(PoisonError::into_inner),
-        }
-    }
-
     fn wake_all(&self, mut state: MutexGuard<'_, State>) {
         let waiting = mem::take(&mut state.waiting);
+        state.calls.values().flatten().for_each(|woken| woken.notify_one());
         drop(state);
         self.changed.notify_all();
         waiting.into_values().for_each(Waker::wake);
+    }
+}
+
+/// Releases the lock until `woken` is notified, or at most until the deadline.
+fn wait<'a>(woken: &Condvar, state: MutexGuard<'a, State>, deadline: Option<Instant>) -> MutexGuard<'a, State> {
+    match deadline.map(|deadline| deadline.saturating_duration_since(Instant::now())) {
+        Some(time) => woken.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0,
+        None => woken.wait(state).unwrap_or_else(PoisonError::into_inner),
     }
 }
 
@@ -181,7 +184,7 @@ impl Shared {
     pub(crate) fn pause(&self, until: Option<Instant>) -> Option<()> {
         let mut state = self.lock();
         while until.is_some_and(|until| Instant::now() < until) && !state.is_closed {
-            state = self.wait(state, until);
+            state = wait(&self.changed, state, until);
         }
         (!state.is_closed).then_some(())
     }
@@ -193,18 +196,25 @@ impl Shared {
     /// Leaves out calls in the last tenth of their patience. Their numbers would probably arrive too late, and be lost.
     pub(crate) fn oldest_calls(&self, most: u64) -> Vec<Ticket> {
         let earliest = (Instant::now() + self.patience / 10, 0);
-        self.lock().calls.range(earliest..).take(usize::try_from(most).unwrap_or(usize::MAX)).copied().collect()
+        let most = usize::try_from(most).unwrap_or(usize::MAX);
+        self.lock().calls.range(earliest..).take(most).map(|(ticket, _)| *ticket).collect()
     }
 
-    /// Gives each call the ID that was requested for it. If the call has given up, nobody gets that ID.
+    /// Gives each call the ID that was requested for it, and wakes it. If the call has given up, nobody gets that ID.
     pub(crate) fn serve(&self, calls: &[Ticket], singles: &[Range]) {
         let mut state = self.lock();
         state.failures.clear();
+        let mut wakers = Vec::new();
         for (ticket, single) in calls.iter().zip(singles) {
-            if state.calls.remove(ticket) {
-                state.served.insert(*ticket, single.first());
+            let Some(blocking) = state.calls.remove(ticket) else { continue };
+            state.served.insert(*ticket, single.first());
+            wakers.extend(state.waiting.remove(ticket));
+            if let Some(woken) = blocking {
+                woken.notify_one();
             }
         }
+        drop(state);
+        wakers.into_iter().for_each(Waker::wake);
     }
 
     /// See [`Stock::economize`].
@@ -216,9 +226,11 @@ impl Shared {
         self.lock().failures = failures;
     }
 
-    /// Ends the refill with the answer to its last request, which was for `count` IDs.
-    pub(crate) fn deliver(&self, count: u64, answer: Result<Vec<Range>, Problem>) {
+    /// Ends the refill with the answer to its last request, which was for `count` IDs. If calls still wait for their
+    /// own IDs, they stay asleep, and this returns the count of the next refill, which must follow.
+    pub(crate) fn deliver(&self, count: u64, answer: Result<Vec<Range>, Problem>) -> Option<u64> {
         let mut state = self.lock();
+        let concerns_no_call = answer.as_ref().is_ok_and(Vec::is_empty);
         state.refusal = answer.as_ref().err().map(|problem| (problem.clone(), Instant::now()));
         let ranges = answer.unwrap_or_default();
         // Otherwise, a call that is just giving up still needs the failures.
@@ -226,8 +238,12 @@ impl Shared {
             state.failures.clear();
         }
         state.stock.add(count, ranges);
-        state.order = None;
-        self.wake_all(state);
+        let next = if concerns_no_call && !state.calls.is_empty() { state.stock.order() } else { None };
+        state.order = next;
+        if next.is_none() {
+            self.wake_all(state);
+        }
+        next
     }
 
     /// The timer thread, which runs while async calls wait. The standard library has no async timer, and the refill
@@ -236,7 +252,7 @@ impl Shared {
         let mut state = self.lock();
         while let Some((&(deadline, _), _)) = state.waiting.first_key_value() {
             if Instant::now() < deadline {
-                state = self.wait(state, Some(deadline));
+                state = wait(&self.changed, state, Some(deadline));
             } else if let Some((_, waker)) = state.waiting.pop_first() {
                 drop(state);
                 waker.wake();
@@ -264,7 +280,7 @@ impl AsyncCall<'_> {
             shared.spawn("stint-ids-timer", Shared::wake_calls_at_their_deadlines)?;
             state.has_timer = true;
         }
-        let ticket = *self.ticket.get_or_insert_with(|| shared.enter(&mut state));
+        let ticket = *self.ticket.get_or_insert_with(|| shared.enter(&mut state, None));
         let replaced = state.waiting.insert(ticket, waker.clone());
         if state.waiting.first_key_value().is_some_and(|(first, _)| *first == ticket) {
             shared.changed.notify_all(); // Tell the thread that times out async calls about this deadline.
