@@ -15,6 +15,7 @@ import collections
 import contextlib
 import copy
 import http.client
+import ipaddress
 import itertools
 import json
 import math
@@ -29,7 +30,7 @@ import time
 import types
 import urllib.parse
 import weakref
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, NoReturn
 
 _VERSION = "0.1.15"
@@ -50,6 +51,8 @@ _RESERVED_SLOTS = 4
 _PAUSE_AFTER_CRASH = 0.1  # seconds; without it, a lasting lack of memory would start threads in a loop
 _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
 _MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
+_MAX_LOOKUP_AGE = 60  # seconds for which the addresses of a slow name wait for the next request
+_LONGEST_WAIT = 24 * 86_400  # seconds; sockets take at most 2**31 milliseconds
 _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
@@ -297,6 +300,26 @@ class _Call:
         return max(self.deadline - time.monotonic(), 0)
 
 
+class _Lookup:
+    """Finds the addresses of a name. It has a thread of its own, because `getaddrinfo` has no timeout."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self.addresses: Sequence[tuple[Any, ...]] = []
+        self.error: Exception | None = None
+        self.expires = math.inf
+        self.done = threading.Event()
+        threading.Thread(target=self.run, args=(host, port), name="stint-ids-lookup", daemon=True).start()
+
+    def run(self, host: str, port: int) -> None:
+        try:
+            self.addresses = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+        except Exception as error:  # noqa: BLE001 (The request reports it.)
+            self.error = error
+        finally:
+            self.expires = time.monotonic() + _MAX_LOOKUP_AGE
+            self.done.set()
+
+
 class _Server:
     """What all namespaces of a client know about a server."""
 
@@ -305,6 +328,7 @@ class _Server:
         self.requests = {False: 0, True: 0}  # in progress, by whether their namespace has received ranges
         # When the newest request began that got IDs, that got any answer, and that got none.
         self.issued = self.answered = self.unanswered = -math.inf
+        self.lookup: _Lookup | None = None  # that is running, or that came too late for its request
 
     def is_silent(self) -> bool:
         """If a later request was answered, then only one namespace was slow."""
@@ -365,7 +389,8 @@ class _Cluster:
         self.process = process
         self.servers = [_Server(url) for url in set(ids._servers)]
         random.shuffle(self.servers)
-        self.timeout, self.authorities = ids._timeout, ids._authorities
+        self.timeout = _LONGEST_WAIT if ids._timeout is None else min(ids._timeout, _LONGEST_WAIT)
+        self.authorities = ids._authorities
         self.witness = ids._witness
         self.lock = threading.Lock()
         self.slots = _Slots(_SLOTS)
@@ -409,19 +434,48 @@ class _Cluster:
                 kept = [token for token in self.witness.tokens if token not in (*answer.sent, *answer.tokens)]
                 self.witness.tokens = (*kept, *dict.fromkeys(answer.tokens))[-_MAX_TOKENS:]
 
-    def connect(self, server: _Server) -> http.client.HTTPConnection:
+    def connect(self, server: _Server) -> tuple[http.client.HTTPConnection, float]:
+        """Returns an open connection, and the deadline of the request, which has begun before the lookup."""
+        context = None
+        if server.url.scheme == "https":
+            with self.lock:  # Loading the system's authorities takes about 0.1 s, so it happens once.
+                context = self.context = self.context or _trusting(self.authorities)
+        deadline = time.monotonic() + self.timeout
         if connection := server.take_connection():
             connection.sock.settimeout(self.timeout)
-            return connection
-        if server.url.scheme == "http":
-            connection = http.client.HTTPConnection(server.url.netloc, timeout=self.timeout)
+            return connection, deadline
+        if context:
+            connection = http.client.HTTPSConnection(server.url.netloc, context=context)
         else:
-            with self.lock:  # Loading the system's authorities takes about 0.1 s, so it happens once.
-                self.context = self.context or _trusting(self.authorities)
-            connection = http.client.HTTPSConnection(server.url.netloc, timeout=self.timeout, context=self.context)
-        connection.connect()
+            connection = http.client.HTTPConnection(server.url.netloc)
+        opened = _connect_to_any(self.look_up(server, connection.host, connection.port, deadline), deadline)
+        try:
+            opened.settimeout(_time_until(deadline))
+            connection.sock = context.wrap_socket(opened, server_hostname=connection.host) if context else opened
+        except BaseException:
+            opened.close()
+            raise
         _sockets.add(connection.sock)
-        return connection
+        return connection, deadline
+
+    def look_up(self, server: _Server, host: str, port: int, deadline: float) -> Sequence[tuple[Any, ...]]:
+        """Requests share a running lookup, so a name works even if it takes longer than the timeout."""
+        if _is_ip_address(host):
+            return socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+        with self.lock:
+            if server.lookup is None or server.lookup.expires < time.monotonic():
+                server.lookup = _Lookup(host, port)
+            lookup = server.lookup
+        if not lookup.done.wait(_time_until(deadline)):
+            raise TimeoutError(f"the lookup of {host} timed out")
+        # If the lookup has left this request little time, the next one gets the same addresses.
+        is_late = deadline - time.monotonic() < self.timeout / 2
+        with self.lock:
+            if server.lookup is lookup and (lookup.error or not is_late):
+                server.lookup = None
+        if lookup.error:
+            raise lookup.error
+        return lookup.addresses
 
     def interrupt(self, connection: socket.socket) -> None:
         if not self.is_inherited():
@@ -740,11 +794,11 @@ class _Reserved:
         return text.replace(self.ids._key, "***") if self.ids._key else text
 
     def post(self, server: _Server, count: int, tokens: tuple[str, ...]) -> _Answer:
-        connection = self.cluster.connect(server)
+        connection, deadline = self.cluster.connect(server)
         # The timeout of a connection applies to each read, so a slow answer could take forever.
-        deadline = threading.Timer(self.ids._timeout, self.cluster.interrupt, [connection.sock])
-        deadline.daemon = True
-        deadline.start()
+        timer = threading.Timer(deadline - time.monotonic(), self.cluster.interrupt, [connection.sock])
+        timer.daemon = True
+        timer.start()
         try:
             if self.cluster.is_inherited():
                 raise ConnectionError("the connection belongs to the parent process")
@@ -761,8 +815,8 @@ class _Reserved:
             connection.close()
             raise
         finally:
-            deadline.cancel()
-        deadline.join()  # It must not end the next request on this connection.
+            timer.cancel()
+        timer.join()  # It must not end the next request on this connection.
         if connection.sock and not self.is_misdirected(fields):
             server.keep_connection(connection)
         else:
@@ -859,6 +913,38 @@ def _singles(answer: dict[str, Any], count: int) -> list[list[Any]]:
     if not all(isinstance(text, str) and re.fullmatch("[0-9]{1,19}", text) and int(text) < 2**63 for text in texts):
         return []
     return [[int(text), int(text) + 1, 1, math.inf] for text in texts]
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
+def _time_until(deadline: float) -> float:
+    if (seconds := deadline - time.monotonic()) <= 0:
+        raise TimeoutError("timed out")
+    return seconds
+
+
+def _connect_to_any(addresses: Sequence[tuple[Any, ...]], deadline: float) -> socket.socket:
+    """Each address gets an equal share of the time that is left, so that a live one after dead ones is reached."""
+    failure = OSError("the name has no addresses")
+    for place, (family, kind, protocol, _, address) in enumerate(addresses):
+        share = _time_until(deadline) / (len(addresses) - place)
+        try:
+            with contextlib.ExitStack() as on_failure:
+                opened = on_failure.enter_context(socket.socket(family, kind, protocol))
+                opened.settimeout(share)
+                opened.connect(address)
+                opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                on_failure.pop_all()
+                return opened
+        except OSError as error:
+            failure = error
+    raise failure
 
 
 def _is_open(idle: socket.socket) -> bool:

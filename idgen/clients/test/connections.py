@@ -108,7 +108,7 @@ class JavaScriptConnections:
 
 class PythonConnections:
     def run_python(self, *command: str) -> None:
-        variables = {**os.environ, "PYTHONPATH": str(HERE.parent / "python"), "PYTHONDONTWRITEBYTECODE": "1"}
+        variables = {**os.environ, "PYTHONPATH": f"{HERE.parent / 'python'}:{HERE}", "PYTHONDONTWRITEBYTECODE": "1"}
         done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
 
@@ -117,6 +117,12 @@ class PythonConnections:
 
     def test_an_exception_from_a_signal_handler_repeats_no_id_and_keeps_no_lock(self) -> None:
         self.run_python(sys.executable, str(HERE / "interruptions.py"))
+
+    def test_the_timeout_covers_the_lookup_and_all_addresses_of_a_name(self) -> None:
+        self.run_python(sys.executable, str(HERE / "lookups.py"))
+
+    def test_lookups_work_under_gevent(self) -> None:
+        self.run_python("/usr/bin/python3", "-m", "gevent.monkey", str(HERE / "lookups.py"))
 
     def test_there_can_be_more_clients_than_open_files(self) -> None:
         script = f"""if True:
