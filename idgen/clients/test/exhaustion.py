@@ -1,4 +1,5 @@
 """A client recovers after its process has run out of memory or files. rules.py has the methods that these tests call."""
+import itertools
 import resource
 
 from servers import Compact
@@ -25,6 +26,18 @@ class JavaExhaustion(DyingRefills):
         for _ in range(2):
             self.assertNotEqual(self.ask("break"), "0")
             self.assertEqual(len(set(self.draw(400))), 400)
+
+    def test_lost_answers_do_not_replace_the_http_client(self):
+        requests = itertools.count()
+
+        def cut_every_third(_):
+            if next(requests) % 3 == 2:
+                raise ConnectionError
+
+        with self.another_program():
+            self.open(Compact(cut_every_third))
+            self.assertEqual(self.ask("runs 20"), "1-20")
+            self.assertEqual(self.ask("break"), "2")  # those of `Ids` and `Client`
 
     def test_a_call_succeeds_soon_after_a_lack_of_file_descriptors(self):
         self.open()
