@@ -61,6 +61,8 @@ const (
 
 var validToken = regexp.MustCompile(`^[A-Za-z0-9_-]{1,120}$`)
 
+var validServer = regexp.MustCompile(`^(?i)https?://[^/]`)
+
 // A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
 var tooFewLeft = map[string]bool{
 	"ids-exhausted": true, "namespace-paused": true, "period-full": true, "quota-reached": true,
@@ -68,6 +70,9 @@ var tooFewLeft = map[string]bool{
 
 // ErrClosed means that Close was called.
 var ErrClosed = errors.New("stint: the client is closed")
+
+// ErrInvalidConfig means that an address has no scheme, or that a time is negative. Test for it with errors.Is.
+var ErrInvalidConfig = errors.New("stint: invalid Config")
 
 // RefusedError means that Stint refused to issue IDs, and will refuse again until somebody fixes the cause.
 type RefusedError struct {
@@ -119,6 +124,22 @@ func (c Config) String() string {
 // GoString is String for the verb %#v.
 func (c Config) GoString() string { return "stint.Config" + c.String() }
 
+func (c Config) check() error {
+	for i, address := range c.Servers {
+		if address = strings.TrimSpace(address); address != "" && !validServer.MatchString(address) {
+			// The error doesn't quote the URL, which may contain a password.
+			return fmt.Errorf("%w: server number %d must be a URL such as http://node-1:8080", ErrInvalidConfig, i+1)
+		}
+	}
+	if c.Reserve < 0 {
+		return fmt.Errorf("%w: Reserve is negative", ErrInvalidConfig)
+	}
+	if c.Timeout < 0 {
+		return fmt.Errorf("%w: Timeout is negative", ErrInvalidConfig)
+	}
+	return nil
+}
+
 // IDs issues the IDs of one namespace. All goroutines can share it.
 type IDs struct {
 	config  Config        // without the key
@@ -153,6 +174,7 @@ type IDs struct {
 
 // cluster is what all namespaces of a client share: the servers, the slots for requests, and the witness tokens.
 type cluster struct {
+	invalid         error             // what is wrong with the Config, if anything
 	slots           chan struct{}     // has an element for each slot in use
 	unreservedSlots chan struct{}     // a namespace without ranges first needs one of these
 	transport       http.RoundTripper // nil means http.DefaultTransport
@@ -204,13 +226,20 @@ func (s silence) Unwrap() error { return s.error }
 
 var errNoAnswer = errors.New("no server has answered yet")
 
-// New creates a client. It panics if there are no servers.
+// New creates a client. It panics if there are no servers. If the Config is invalid in another way, Next fails at once
+// with ErrInvalidConfig.
 func New(config Config) *IDs {
 	if len(config.Servers) == 0 {
 		panic("stint: Config.Servers is empty")
 	}
 	shared := &cluster{slots: make(chan struct{}, slots), unreservedSlots: make(chan struct{}, slots-reservedSlots)}
+	shared.invalid = config.check()
+	// Splitting an unset variable gives an empty address. A service that needs no IDs yet can start with that.
+	areAllEmpty := strings.TrimSpace(strings.Join(config.Servers, "")) == ""
 	for _, i := range newRandom().Perm(len(config.Servers)) {
+		if !areAllEmpty && strings.TrimSpace(config.Servers[i]) == "" {
+			continue
+		}
 		url := strings.TrimRight(strings.TrimSpace(config.Servers[i]), "/") + "/api/v1/ids"
 		shared.servers = append(shared.servers, &server{url: url, requests: map[bool]int{}})
 	}
@@ -251,6 +280,9 @@ func newIDs(config Config, shared *cluster) *IDs {
 
 // NewWithCA is like New, but the client trusts the certificate authorities in a PEM file, instead of the system's.
 func NewWithCA(config Config, caFile string) (*IDs, error) {
+	if err := config.check(); err != nil {
+		return nil, err
+	}
 	certificates, err := os.ReadFile(caFile)
 	if err != nil {
 		return nil, fmt.Errorf("stint: can't read the certificate authority %s: %w", caFile, err)
@@ -273,6 +305,9 @@ func NewWithCA(config Config, caFile string) (*IDs, error) {
 // NewOnDemand is like New, but the client reserves nothing: each call waits for a request. The IDs of an ordered
 // namespace then come in order. caFile is as for NewWithCA, or empty to trust the system's authorities.
 func NewOnDemand(config Config, caFile string) (ids *IDs, err error) {
+	if err := config.check(); err != nil {
+		return nil, err
+	}
 	if caFile == "" {
 		ids = New(config)
 	} else if ids, err = NewWithCA(config, caFile); err != nil {
@@ -352,7 +387,7 @@ func (c *Client) Close() {
 }
 
 // Next returns an ID that nobody else gets. If no reserved IDs are left, it waits for new ones until the context ends.
-// Errors are a *RefusedError, an *UnavailableError or ErrClosed.
+// Errors are a *RefusedError, an *UnavailableError, ErrClosed or ErrInvalidConfig.
 func (ids *IDs) Next(ctx context.Context) (int64, error) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
@@ -364,6 +399,9 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 
 // wait is Next for a call that has found no IDs. It holds the mutex, except while it waits.
 func (ids *IDs) wait(ctx context.Context) (int64, error) {
+	if ids.cluster.invalid != nil {
+		return 0, ids.cluster.invalid
+	}
 	waiting := &call{woken: make(chan struct{}, 1)}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		waiting.sendBy = deadline.Add(-time.Until(deadline) / 10)
@@ -436,7 +474,9 @@ func (ids *IDs) Status() (status Status) {
 	if ids.hasIDs() {
 		status.Left = ids.left
 	}
-	if ids.failure != errNoAnswer {
+	if ids.cluster.invalid != nil {
+		status.Failure = ids.cluster.invalid
+	} else if ids.failure != errNoAnswer {
 		status.Failure = ids.failure
 	} else if ids.refusal != nil {
 		status.Failure = ids.refusal

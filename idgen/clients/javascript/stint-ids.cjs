@@ -33,6 +33,11 @@ const SLOTS = 16;
 // Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
 const RESERVED_SLOTS = 4;
 const MAX_IDLE = 4_000; // milliseconds for which a connection is reused; some proxies close theirs after 5 s
+const LONGEST_TIMER = 2 ** 31 - 1; // milliseconds; a longer one would fire at once
+const LONGEST_RESERVE = 365 * 86_400_000; // milliseconds; an endless one couldn't be multiplied by a rate of 0
+const TIMES = ['reserve', 'timeout', 'patience'];
+const SWITCHES = ['bigint', 'onDemand'];
+const OPTIONS = [...TIMES, ...SWITCHES, 'caFile'];
 const MAX_TOKENS = 32; // With 120 characters each, they fit into a header of 4 KiB.
 const TOKEN = /^[ \t]*([A-Za-z0-9_-]{1,120})[ \t]*$/;
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
@@ -151,7 +156,11 @@ class Cluster {
    */
   constructor(urls, caFile) {
     const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
-    for (const url of [urls].flat()) {
+    for (const [place, url] of [urls].flat().entries()) {
+      if (typeof url !== 'string' || !/^\s*https?:\/\/[^/\s]/i.test(url)) {
+        // The error doesn't quote the URL, which may contain a password.
+        throw new TypeError(`server number ${place + 1} must be a URL such as http://node-1:8080`);
+      }
       this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, context));
     }
     if (this.servers.length === 0) throw new TypeError('there must be at least one server');
@@ -242,6 +251,7 @@ class Ids {
    * @param {boolean} [options.onDemand] whether each call waits for a request, so that ordered IDs come in order
    */
   constructor(servers, key, namespace, options = {}) {
+    checkOptions(options);
     const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile, onDemand = false } = options;
     this.#isOnDemand = onDemand;
     this.#cluster = options[CLUSTER] ?? new Cluster(servers, caFile);
@@ -259,7 +269,12 @@ class Ids {
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
-    this.#options = { reserve, timeout, patience, bigint };
+    this.#options = {
+      reserve: Math.min(reserve, LONGEST_RESERVE),
+      timeout: Math.min(Math.ceil(timeout), LONGEST_TIMER), // `AbortSignal.timeout` refuses fractions.
+      patience,
+      bigint,
+    };
   }
 
   /**
@@ -584,7 +599,7 @@ class Ids {
   /** Waits for `sleeper.wake()`, at most `ms`. The pause of a refill doesn't keep the process running. */
   #sleep(sleeper, ms) {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, ms);
+      const timer = setTimeout(resolve, Math.min(ms, LONGEST_TIMER));
       if (sleeper === this.#pause) timer.unref?.();
       sleeper.wake = () => {
         clearTimeout(timer);
@@ -615,6 +630,7 @@ class Client {
    *   onDemand?: boolean }} [options]
    */
   constructor(servers, key, options = {}) {
+    checkOptions(options);
     const shared = { ...options, [CLUSTER]: new Cluster(servers, options.caFile) };
     this.#create = (namespace) => new Ids(servers, key, namespace, shared);
   }
@@ -661,6 +677,23 @@ class Client {
     this.#isClosed = true;
     for (const ids of this.#byName.values()) ids.close();
   }
+}
+
+/** Throws a `TypeError` for a wrong option, which would otherwise be ignored or look like an outage. */
+function checkOptions(options) {
+  if (typeof options !== 'object' || options === null) throw new TypeError('the options must be an object');
+  for (const [name, value] of Object.entries(options)) {
+    if (!OPTIONS.includes(name)) throw new TypeError(`${name} is no option: there are ${OPTIONS.join(', ')}`);
+    if (value === undefined) continue;
+    if (TIMES.includes(name) && !(typeof value === 'number' && value >= 0)) {
+      throw new TypeError(`${name} must be a number of 0 or more milliseconds, not the ${typeof value} ${value}`);
+    }
+    if (SWITCHES.includes(name) && typeof value !== 'boolean') {
+      throw new TypeError(`${name} must be true or false, not the ${typeof value} ${value}`);
+    }
+    if (name === 'caFile' && typeof value === 'number') throw new TypeError('caFile must be the name of a file');
+  }
+  if (options.timeout === 0) throw new TypeError('timeout is 0, so no request could succeed');
 }
 
 /** Returns the certificates in a PEM file. Node.js itself would ignore invalid ones. */

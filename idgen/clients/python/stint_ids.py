@@ -19,6 +19,7 @@ import ipaddress
 import itertools
 import json
 import math
+import numbers
 import operator
 import os
 import random
@@ -53,6 +54,7 @@ _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close th
 _MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
 _MAX_LOOKUP_AGE = 60  # seconds for which the addresses of a slow name wait for the next request
 _LONGEST_WAIT = 24 * 86_400  # seconds; sockets take at most 2**31 milliseconds
+_LONGEST_RESERVE = 365 * 86_400  # seconds; an endless one couldn't be multiplied by a rate of 0
 _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
@@ -113,7 +115,7 @@ class Ids:
         namespace: str,
         *,
         reserve: float = 60,
-        timeout: float = 3,
+        timeout: float | None = 3,
         patience: float = 10,
         ca_file: str | os.PathLike[str] | None = None,
         on_demand: bool = False,
@@ -121,17 +123,25 @@ class Ids:
         """All times are in seconds.
 
         `reserve`: how long the reserved IDs should last at the current rate.
-        `timeout`: how long one request to a server may take.
-        `patience`: how long `next` waits if no IDs are left.
+        `timeout`: how long one request to a server may take, or None for no limit.
+        `patience`: how long `next` waits if no IDs are left. It may be `math.inf`.
         `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
         `on_demand`: whether each call waits for a request. The IDs of an ordered namespace then come in order.
+
+        Raises `TypeError` or `ValueError` if an address or an option is invalid.
         """
         urls = [servers] if isinstance(servers, str) else servers
-        self._servers = [urllib.parse.urlsplit(url.strip()) for url in urls]
-        if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
-            raise ValueError(f"servers must be URLs such as http://node-1:8080, not {servers!r}")
+        self._servers = [_server_url(number, url) for number, url in enumerate(urls, 1)]
+        if not self._servers:
+            raise ValueError("there must be at least one server")
         self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
-        self._reserve, self._timeout, self._patience = reserve, timeout, patience
+        self._reserve = min(_seconds("reserve", reserve), _LONGEST_RESERVE)
+        self._timeout = None if timeout is None else _seconds("timeout", timeout)
+        self._patience = _seconds("patience", patience)
+        if timeout == 0:
+            raise ValueError("timeout is 0, so no request could succeed")
+        if not isinstance(on_demand, bool):
+            raise TypeError(f"on_demand must be True or False, not {on_demand!r}")
         self._authorities = None if ca_file is None else _read_authorities(ca_file)
         self._on_demand = on_demand
         self._is_closed = False
@@ -297,7 +307,7 @@ class _Call:
                 return number
 
     def time_left(self) -> float:
-        return max(self.deadline - time.monotonic(), 0)
+        return min(max(self.deadline - time.monotonic(), 0), _LONGEST_WAIT)
 
 
 class _Lookup:
@@ -577,7 +587,7 @@ class _Reserved:
         self.refill()
         if time.monotonic() >= deadline:
             failures = "; ".join(self.failures.values()) or "no server has answered yet"
-            raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
+            raise Unavailable(f"no IDs within {self.ids._patience:g} s: {failures}")
 
     def oldest_calls(self, count: int, is_wanted: Callable[[_Call], bool]) -> list[_Call]:
         """Doesn't copy the queue, which may have thousands of calls."""
@@ -872,9 +882,28 @@ def _text(prefix: str, number: int) -> str:
     return prefix + "_" + "".join(_DIGITS[number >> shift & 31] for shift in range(60, -1, -5))
 
 
+def _seconds(name: str, value: object) -> float:
+    if isinstance(value, bool) or not isinstance(value, numbers.Real):
+        raise TypeError(f"{name} must be a number of seconds, not {value!r}")
+    seconds = float(value)
+    if math.isnan(seconds) or seconds < 0:
+        raise ValueError(f"{name} must be 0 or more seconds, not {value!r}")
+    return seconds
+
+
+def _server_url(number: int, text: object) -> urllib.parse.SplitResult:
+    message = f"server number {number} must be a URL such as http://node-1:8080"  # Its text may contain a password.
+    if not isinstance(text, str):
+        raise TypeError(message)
+    url = urllib.parse.urlsplit(text.strip())
+    if url.scheme not in ("http", "https") or not url.hostname:
+        raise ValueError(message)
+    return url
+
+
 def _read_authorities(path: str | os.PathLike[str]) -> str:
     try:
-        with open(path, encoding="ascii", errors="ignore") as file:  # Comments may have other characters.
+        with open(os.fspath(path), encoding="ascii", errors="ignore") as file:  # Comments may have other characters.
             authorities = file.read()
     except OSError as error:
         raise ValueError(f"can't read the certificate authority {path}: {error.strerror}") from None

@@ -10,6 +10,7 @@ import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -110,6 +111,8 @@ public class Program {
       return "unavailable";
     } catch (IllegalStateException error) {
       return "closed";
+    } catch (IllegalArgumentException error) {
+      return "invalid " + error.getMessage();
     }
   }
 
@@ -217,7 +220,8 @@ public class Program {
   }
 
   private static Duration time(String seconds) {
-    return Duration.ofMillis((long) (Double.parseDouble(seconds) * 1000));
+    if (seconds.equals("Infinity")) return ChronoUnit.FOREVER.getDuration();
+    return Duration.ofNanos((long) (Double.parseDouble(seconds) * 1e9));
   }
 
   private static String repeat(boolean isId, int count) {

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"os"
 	"strconv"
@@ -44,6 +45,8 @@ func main() {
 			answer = "unavailable"
 		case errors.Is(err, stint.ErrClosed):
 			answer = "closed"
+		case errors.Is(err, stint.ErrInvalidConfig):
+			answer = "invalid " + err.Error()
 		}
 		fmt.Println(answer)
 	}
@@ -73,6 +76,9 @@ func run(line []string) (string, error) {
 			client, _ = stint.NewClientWithCA(config, authority)
 		}
 		authority, onDemand = "", false
+	case "check":
+		_, err := stint.NewOnDemand(config, "")
+		return "ok", err
 	case "demand":
 		onDemand = true
 	case "trust":
@@ -174,6 +180,9 @@ func burst(ctx context.Context, count int) ([]string, int64) {
 }
 
 func seconds(text string) time.Duration {
+	if text == "Infinity" {
+		return math.MaxInt64 - 1
+	}
 	number, _ := strconv.ParseFloat(text, 64)
 	return time.Duration(number * float64(time.Second))
 }

@@ -23,6 +23,12 @@ const commands = {
     withNumbers = new Ids(urls, decodeURIComponent(key), namespace, { ...options, bigint: false });
     return 'ok';
   },
+  create(kind, json) {
+    const options = JSON.parse(decodeURIComponent(json));
+    if (kind === 'Ids') new Ids('http://127.0.0.1:1', 'key', 'orders', options);
+    else new Client('http://127.0.0.1:1', 'key', options);
+    return 'ok';
+  },
   demand() {
     onDemand = true;
     return 'ok';
@@ -109,6 +115,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   } catch (error) {
     lastError = error;
     if (error instanceof Refused) console.log(`refused ${error.status} ${error.type}`);
+    else if (error instanceof TypeError) console.log(`invalid ${error.message}`);
     else console.log(error instanceof Unavailable ? 'unavailable' : 'closed');
   }
 }

@@ -3,6 +3,8 @@
 It reads commands from stdin and answers each with a line:
 
     open SERVERS KEY NAMESPACE RESERVE TIMEOUT PATIENCE    ok (SERVERS are separated by commas, times are seconds)
+    create Ids|Client JSON                                 ok if it accepts these options (Python, JavaScript)
+    check                                                  ok if `NewOnDemand` accepts the options of `open` (only Go)
     next COUNT                                             new IDs, drawn by 4 threads
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
     each NAMESPACES                                        a new ID of each, from one client for all namespaces
@@ -35,14 +37,15 @@ It reads commands from stdin and answers each with a line:
     demand                                                 ok; the next client has the option `on_demand`
     drop                                                   ok; drops the client without closing it (only Rust)
 
-SERVERS and KEY are percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or
-`forked`.
+SERVERS, KEY and JSON are percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`,
+`closed` or `forked`. For a wrong option, it is `invalid MESSAGE`.
 """
 import asyncio
 import concurrent.futures
 import copy
 import functools
 import itertools
+import json
 import os
 import pickle
 import sys
@@ -167,12 +170,16 @@ for line in sys.stdin:
             servers, key, namespace, *times = arguments
             servers = urllib.parse.unquote(servers)
             key = urllib.parse.unquote(key)
-            reserve, timeout, patience = map(float, times)
+            reserve, timeout, patience = (None if time == "None" else float(time) for time in times)
             options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
             options["on_demand"] = on_demand
             ids = stint_ids.Ids(servers.split(","), key, namespace, **options)
             client = stint_ids.Client(servers.split(","), key, **options)
             authority, on_demand = None, False
+        elif command == "create":
+            names = ["orders"] if arguments[0] == "Ids" else []
+            options = json.loads(urllib.parse.unquote(arguments[1]))
+            getattr(stint_ids, arguments[0])("http://127.0.0.1:1", "key", *names, **options)
         elif command == "demand":
             on_demand = True
         elif command == "trust":
@@ -228,4 +235,6 @@ for line in sys.stdin:
         answer, last_error = ["unavailable"], error
     except RuntimeError:
         answer = ["closed"]
+    except (TypeError, ValueError) as error:
+        answer = ["invalid", error]
     print(*answer, flush=True)

@@ -15,6 +15,7 @@ from bursts import Bursts, JavaFutures
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
 from kinds import Kinds
+from options import DynamicOptions, EmptyAddresses, GoOptions, Options, PythonOptions
 from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
 from tenants import Tenants
@@ -24,7 +25,7 @@ from witnesses import PythonWitnesses, Witnesses
 DEADLINE = 30
 
 
-class Rules(Bursts, Kinds, Tenants, Connections, Reserves, Witnesses):
+class Rules(Bursts, Kinds, Options, Tenants, Connections, Reserves, Witnesses):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -375,7 +376,9 @@ class SharingThreads:
         self.assertEqual(self.ask("pins"), "false")
 
 
-class Python(Rules, OwnPool, PythonConnections, PythonWitnesses, DyingRefills, Serializing, unittest.TestCase):
+class Python(
+    Rules, OwnPool, PythonConnections, PythonOptions, PythonWitnesses, DyingRefills, Serializing, unittest.TestCase
+):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()
         drawn = self.draw(20)
@@ -390,11 +393,13 @@ class Python(Rules, OwnPool, PythonConnections, PythonWitnesses, DyingRefills, S
         self.assertEqual((len(drawn), len(set(drawn))), (32, 32))
 
 
-class JavaScript(JavaScriptConnections, Rules, OwnPool, SharingThreads, unittest.TestCase):
+class JavaScript(JavaScriptConnections, Rules, DynamicOptions, OwnPool, SharingThreads, unittest.TestCase):
     pass
 
 
-class Java(JavaFutures, Rules, JavaReserves, JavaExhaustion, Serializing, SharingThreads, unittest.TestCase):
+class Java(
+    JavaFutures, Rules, EmptyAddresses, JavaReserves, JavaExhaustion, Serializing, SharingThreads, unittest.TestCase
+):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
         self.ask(f"locale {locale}")
@@ -404,11 +409,13 @@ class Java(JavaFutures, Rules, JavaReserves, JavaExhaustion, Serializing, Sharin
             self.ask("locale en_US")
 
 
-class Go(Rules, OwnPool, unittest.TestCase):
+class Go(GoOptions, Rules, EmptyAddresses, OwnPool, unittest.TestCase):
     pass
 
 
 class Rust(Rules, OwnPool, SharingThreads, unittest.TestCase):
+    test_negative_times_are_refused = None  # A `Duration` can't be negative.
+
     def test_a_private_authority_is_trusted_instead_of_those_of_the_system(self):
         public, private = self.tls_server(), self.tls_server()
         with self.another_program(SSL_CERT_FILE=str(public.authority)):

@@ -36,7 +36,6 @@ impl Program {
     fn run(&mut self, command: &[&str]) -> Result<String, Error> {
         let ids = || self.ids.as_ref().ok_or(Error::Closed);
         let number = |text: &str| text.parse::<usize>().expect("it is a number");
-        let time = |text: &str| Duration::from_secs_f64(text.parse().expect("it is a number"));
         match *command {
             ["open", servers, key, namespace, reserve, timeout, patience] => {
                 let builder = Ids::builder(decode(servers).split(','), decode(key), namespace)
@@ -136,6 +135,10 @@ impl Program {
     }
 }
 
+fn time(seconds: &str) -> Duration {
+    Duration::try_from_secs_f64(seconds.parse().expect("it is a number")).unwrap_or(Duration::MAX)
+}
+
 fn shown(status: Status) -> String {
     format!("{} {}", status.left, status.failure.unwrap_or_default().replace('\n', " "))
 }
@@ -146,6 +149,7 @@ fn name(error: &Error) -> String {
         Error::Unavailable { .. } => "unavailable".to_owned(),
         Error::Closed => "closed".to_owned(),
         Error::Forked => "forked".to_owned(),
+        Error::Setup(reason) => format!("invalid {reason}"),
         other => other.to_string(),
     }
 }
