@@ -31,6 +31,11 @@ const SLOTS = 16;
 // Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
 const RESERVED_SLOTS = 4;
 const MAX_IDLE = 4_000; // milliseconds for which a connection is reused; some proxies close theirs after 5 s
+const LONGEST_TIMER = 2 ** 31 - 1; // milliseconds; a longer one would fire at once
+const LONGEST_RESERVE = 365 * 86_400_000; // milliseconds; an endless one couldn't be multiplied by a rate of 0
+const TIMES = ['reserve', 'timeout', 'patience'];
+const SWITCHES = ['bigint', 'onDemand'];
+const OPTIONS = [...TIMES, ...SWITCHES, 'caFile'];
 const MAX_TOKENS = 32; // With 120 characters each, they fit into a header of 4 KiB.
 const TOKEN = /^[ \t]*([A-Za-z0-9_-]{1,120})[ \t]*$/;
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
@@ -149,7 +154,11 @@ class Cluster {
    */
   constructor(urls, caFile) {
     const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
-    for (const url of [urls].flat()) {
+    for (const [place, url] of [urls].flat().entries()) {
+      if (typeof url !== 'string' || !/^\s*https?:\/\/[^/\s]/i.test(url)) {
+        // The error doesn't quote the URL, which may contain a password.
+        throw new TypeError(`server number ${place + 1} must be a URL such as http://node-1:8080`);
+      }
       this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, context));
     }
     if (this.servers.length === 0) throw new TypeError('there must be at least one server');
@@ -204,7 +213,7 @@ export class Ids {
   #options;
   #maxAge;
   #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
-  #calls = new Set(); // { id, sendBy } of each call that waits, the oldest first
+  #calls = new Set(); // { id, sendBy, wake } of each call that waits, the oldest first
   #isOnDemand; // by choice, or once Stint has said that these IDs can't be reserved
   #hasRanges = false; // whether it has ever received any
   #maxCount = MAX_COUNT;
@@ -225,7 +234,7 @@ export class Ids {
   #failures = new Map(); // the last one of each server, since IDs last arrived
   #due; // when this namespace may ask each server again
   #slotUses = 0; // the attempts with the current slot; 0 without a slot
-  #waiting = new Set();
+  #pause = { wake: undefined }; // of the refill, until a server is due
 
   /**
    * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
@@ -240,6 +249,7 @@ export class Ids {
    * @param {boolean} [options.onDemand] whether each call waits for a request, so that ordered IDs come in order
    */
   constructor(servers, key, namespace, options = {}) {
+    checkOptions(options);
     const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile, onDemand = false } = options;
     this.#isOnDemand = onDemand;
     this.#cluster = options[CLUSTER] ?? new Cluster(servers, caFile);
@@ -257,7 +267,12 @@ export class Ids {
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
-    this.#options = { reserve, timeout, patience, bigint };
+    this.#options = {
+      reserve: Math.min(reserve, LONGEST_RESERVE),
+      timeout: Math.min(Math.ceil(timeout), LONGEST_TIMER), // `AbortSignal.timeout` refuses fractions.
+      patience,
+      bigint,
+    };
   }
 
   /**
@@ -299,7 +314,8 @@ export class Ids {
     this.#isClosed = true;
     this.#ranges = [];
     for (const server of this.#cluster.servers) server.disconnect();
-    this.#wake();
+    this.#pause.wake?.();
+    this.#wakeCalls();
   }
 
   /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
@@ -334,7 +350,7 @@ export class Ids {
     let now = performance.now();
     const deadline = now + this.#options.patience;
     // A number that is requested after `sendBy` would probably arrive after the call has given up, and be lost.
-    const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience };
+    const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience, wake: undefined };
     this.#calls.add(call);
     try {
       while (call.id === undefined) {
@@ -345,9 +361,8 @@ export class Ids {
           throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
         }
         this.#refill();
-        await this.#change(deadline - now);
+        await this.#sleep(call, deadline - now);
         now = performance.now();
-        call.id ??= this.#take();
       }
       return call.id;
     } finally {
@@ -392,7 +407,7 @@ export class Ids {
       await this.#waitForSlot();
       if (this.#isClosed) return this.#releaseSlot();
       const began = performance.now();
-      const calls = this.#isOnDemand ? [...this.#calls].filter((call) => began < call.sendBy).slice(0, count) : [];
+      const calls = this.#isOnDemand ? this.#oldestCalls(count, began) : [];
       const asked = this.#isOnDemand ? calls.length : count;
       if (asked === 0) {
         if (this.#calls.size === 0) return this.#finish([], undefined, count); // All calls have given up.
@@ -419,10 +434,7 @@ export class Ids {
         if (ranges.length > 0) {
           this.#cluster.renewTokens(answer.sent, answer.witness);
           this.#failures.clear();
-          for (const [place, call] of calls.entries()) {
-            call.id = ranges[place].next;
-            this.#calls.delete(call);
-          }
+          for (const [place, call] of calls.entries()) this.#serve(call, ranges[place].next);
           return this.#finish(this.#isOnDemand ? [] : ranges, undefined, count);
         }
         const problem = this.#problem(status, answer.body);
@@ -458,6 +470,23 @@ export class Ids {
     }
   }
 
+  /** Returns at most `count` calls for which a request is still in time. */
+  #oldestCalls(count, now) {
+    const oldest = [];
+    for (const call of this.#calls) {
+      if (oldest.length === count) break;
+      if (now < call.sendBy) oldest.push(call);
+    }
+    return oldest;
+  }
+
+  /** Ends the wait of one call. The others stay asleep, because there may be thousands. */
+  #serve(call, id) {
+    call.id = id;
+    this.#calls.delete(call);
+    call.wake();
+  }
+
   /** Each request keeps the process running, so a script would never end if a refill went on without calls. */
   #waitForCall() {
     this.#releaseSlot();
@@ -471,7 +500,7 @@ export class Ids {
     const due = Math.min(...this.#due.values());
     // A slot lasts for one round of the servers, so that a failover doesn't queue again.
     if (performance.now() < due || this.#slotUses > this.#due.size) this.#releaseSlot();
-    while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
+    while (!this.#isClosed && performance.now() < due) await this.#sleep(this.#pause, due - performance.now());
     if (this.#slotUses === 0) {
       if (!this.#hasRanges) await this.#cluster.unreservedSlots.acquire();
       await this.#cluster.slots.acquire();
@@ -517,7 +546,13 @@ export class Ids {
     this.#size = count;
     this.#isRefilling = false;
     this.#isWanted = false;
-    this.#wake();
+    for (const call of this.#calls) {
+      const id = this.#left > 0 ? this.#take() : undefined;
+      if (id === undefined) break;
+      this.#serve(call, id);
+    }
+    if (refusal) this.#wakeCalls();
+    else if (this.#calls.size > 0 && !this.#isClosed) this.#refill();
   }
 
   async #post(server, count, tokens) {
@@ -559,22 +594,20 @@ export class Ids {
     return { status: answer.status, retryAfter, body, sent: tokens, witness };
   }
 
-  /** Waits until something changes, at most `ms`. In the background, this doesn't keep the process running. */
-  #change(ms, isBackground = false) {
+  /** Waits for `sleeper.wake()`, at most `ms`. The pause of a refill doesn't keep the process running. */
+  #sleep(sleeper, ms) {
     return new Promise((resolve) => {
-      const done = () => {
+      const timer = setTimeout(resolve, Math.min(ms, LONGEST_TIMER));
+      if (sleeper === this.#pause) timer.unref?.();
+      sleeper.wake = () => {
         clearTimeout(timer);
-        this.#waiting.delete(done);
         resolve();
       };
-      const timer = setTimeout(done, ms);
-      if (isBackground) timer.unref?.();
-      this.#waiting.add(done);
     });
   }
 
-  #wake() {
-    for (const done of this.#waiting) done();
+  #wakeCalls() {
+    for (const call of this.#calls) call.wake();
   }
 }
 
@@ -595,6 +628,7 @@ export class Client {
    *   onDemand?: boolean }} [options]
    */
   constructor(servers, key, options = {}) {
+    checkOptions(options);
     const shared = { ...options, [CLUSTER]: new Cluster(servers, options.caFile) };
     this.#create = (namespace) => new Ids(servers, key, namespace, shared);
   }
@@ -641,6 +675,23 @@ export class Client {
     this.#isClosed = true;
     for (const ids of this.#byName.values()) ids.close();
   }
+}
+
+/** Throws a `TypeError` for a wrong option, which would otherwise be ignored or look like an outage. */
+function checkOptions(options) {
+  if (typeof options !== 'object' || options === null) throw new TypeError('the options must be an object');
+  for (const [name, value] of Object.entries(options)) {
+    if (!OPTIONS.includes(name)) throw new TypeError(`${name} is no option: there are ${OPTIONS.join(', ')}`);
+    if (value === undefined) continue;
+    if (TIMES.includes(name) && !(typeof value === 'number' && value >= 0)) {
+      throw new TypeError(`${name} must be a number of 0 or more milliseconds, not the ${typeof value} ${value}`);
+    }
+    if (SWITCHES.includes(name) && typeof value !== 'boolean') {
+      throw new TypeError(`${name} must be true or false, not the ${typeof value} ${value}`);
+    }
+    if (name === 'caFile' && typeof value === 'number') throw new TypeError('caFile must be the name of a file');
+  }
+  if (options.timeout === 0) throw new TypeError('timeout is 0, so no request could succeed');
 }
 
 /** Returns the certificates in a PEM file. Node.js itself would ignore invalid ones. */

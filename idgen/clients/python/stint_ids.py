@@ -14,10 +14,12 @@ import asyncio
 import collections
 import contextlib
 import copy
-import functools
 import http.client
+import ipaddress
+import itertools
 import json
 import math
+import numbers
 import operator
 import os
 import random
@@ -29,7 +31,7 @@ import time
 import types
 import urllib.parse
 import weakref
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, NoReturn
 
 _VERSION = "0.1.15"
@@ -50,6 +52,9 @@ _RESERVED_SLOTS = 4
 _PAUSE_AFTER_CRASH = 0.1  # seconds; without it, a lasting lack of memory would start threads in a loop
 _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
 _MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
+_MAX_LOOKUP_AGE = 60  # seconds for which the addresses of a slow name wait for the next request
+_LONGEST_WAIT = 24 * 86_400  # seconds; sockets take at most 2**31 milliseconds
+_LONGEST_RESERVE = 365 * 86_400  # seconds; an endless one couldn't be multiplied by a rate of 0
 _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
@@ -110,7 +115,7 @@ class Ids:
         namespace: str,
         *,
         reserve: float = 60,
-        timeout: float = 3,
+        timeout: float | None = 3,
         patience: float = 10,
         ca_file: str | os.PathLike[str] | None = None,
         on_demand: bool = False,
@@ -118,17 +123,25 @@ class Ids:
         """All times are in seconds.
 
         `reserve`: how long the reserved IDs should last at the current rate.
-        `timeout`: how long one request to a server may take.
-        `patience`: how long `next` waits if no IDs are left.
+        `timeout`: how long one request to a server may take, or None for no limit.
+        `patience`: how long `next` waits if no IDs are left. It may be `math.inf`.
         `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
         `on_demand`: whether each call waits for a request. The IDs of an ordered namespace then come in order.
+
+        Raises `TypeError` or `ValueError` if an address or an option is invalid.
         """
         urls = [servers] if isinstance(servers, str) else servers
-        self._servers = [urllib.parse.urlsplit(url.strip()) for url in urls]
-        if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
-            raise ValueError(f"servers must be URLs such as http://node-1:8080, not {servers!r}")
+        self._servers = [_server_url(number, url) for number, url in enumerate(urls, 1)]
+        if not self._servers:
+            raise ValueError("there must be at least one server")
         self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
-        self._reserve, self._timeout, self._patience = reserve, timeout, patience
+        self._reserve = min(_seconds("reserve", reserve), _LONGEST_RESERVE)
+        self._timeout = None if timeout is None else _seconds("timeout", timeout)
+        self._patience = _seconds("patience", patience)
+        if timeout == 0:
+            raise ValueError("timeout is 0, so no request could succeed")
+        if not isinstance(on_demand, bool):
+            raise TypeError(f"on_demand must be True or False, not {on_demand!r}")
         self._authorities = None if ca_file is None else _read_authorities(ca_file)
         self._on_demand = on_demand
         self._is_closed = False
@@ -156,7 +169,7 @@ class Ids:
             while True:
                 woken = threading.Lock()  # A `Condition` breaks if `gevent.Timeout` interrupts it.
                 woken.acquire()
-                if (number := call.poll(woken.release)) is not None:
+                if (number := call.poll(woken)) is not None:
                     return number
                 woken.acquire(timeout=call.time_left())
 
@@ -169,11 +182,16 @@ class Ids:
         if (number := self._reserved().next()) is not None:
             return number
         with _Call(self) as call:
+            loop = asyncio.get_running_loop()
             while True:
-                woken = asyncio.get_running_loop().create_future()
-                if (number := call.poll(functools.partial(_resolve, woken))) is not None:
+                woken = loop.create_future()
+                if (number := call.poll(woken)) is not None:
                     return number
-                await asyncio.wait([woken], timeout=call.time_left())
+                timer = loop.call_later(call.time_left(), _resolve, [woken])
+                try:
+                    await woken
+                finally:
+                    timer.cancel()
 
     async def text_async(self, prefix: str) -> str:
         """Like `text`, but other tasks of asyncio run while it waits."""
@@ -268,7 +286,7 @@ class _Call:
     def __init__(self, ids: Ids) -> None:
         self.reserved = ids._reserved()
         self.number: int | None = None
-        self.wake: Callable[[], None] | None = None  # ends its current wait
+        self.woken: threading.Lock | asyncio.Future[None] | None = None  # what it is waiting for
         self.deadline = time.monotonic() + ids._patience
         # A number that is requested later would probably arrive after the call has given up, and be lost.
         self.send_by = time.monotonic() + 0.9 * ids._patience
@@ -279,17 +297,37 @@ class _Call:
     def __exit__(self, *_: object) -> None:
         self.reserved.calls.pop(self, None)
 
-    def poll(self, wake: Callable[[], None]) -> int | None:
-        """Returns the ID, or raises the error. Otherwise, `wake` is called after the next change."""
+    def poll(self, woken: threading.Lock | asyncio.Future[None]) -> int | None:
+        """Returns the ID, or raises the error. Otherwise, `woken` is released or resolved when to poll again."""
         while True:
             if self.reserved.cluster.is_inherited():
                 self.reserved, self.number = self.reserved.ids._reserved(), None
-            number = self.reserved.poll(self, wake)
+            number = self.reserved.poll(self, woken)
             if not self.reserved.cluster.is_inherited():
                 return number
 
     def time_left(self) -> float:
-        return max(self.deadline - time.monotonic(), 0)
+        return min(max(self.deadline - time.monotonic(), 0), _LONGEST_WAIT)
+
+
+class _Lookup:
+    """Finds the addresses of a name. It has a thread of its own, because `getaddrinfo` has no timeout."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self.addresses: Sequence[tuple[Any, ...]] = []
+        self.error: Exception | None = None
+        self.expires = math.inf
+        self.done = threading.Event()
+        threading.Thread(target=self.run, args=(host, port), name="stint-ids-lookup", daemon=True).start()
+
+    def run(self, host: str, port: int) -> None:
+        try:
+            self.addresses = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+        except Exception as error:  # noqa: BLE001 (The request reports it.)
+            self.error = error
+        finally:
+            self.expires = time.monotonic() + _MAX_LOOKUP_AGE
+            self.done.set()
 
 
 class _Server:
@@ -300,6 +338,7 @@ class _Server:
         self.requests = {False: 0, True: 0}  # in progress, by whether their namespace has received ranges
         # When the newest request began that got IDs, that got any answer, and that got none.
         self.issued = self.answered = self.unanswered = -math.inf
+        self.lookup: _Lookup | None = None  # that is running, or that came too late for its request
 
     def is_silent(self) -> bool:
         """If a later request was answered, then only one namespace was slow."""
@@ -360,7 +399,8 @@ class _Cluster:
         self.process = process
         self.servers = [_Server(url) for url in set(ids._servers)]
         random.shuffle(self.servers)
-        self.timeout, self.authorities = ids._timeout, ids._authorities
+        self.timeout = _LONGEST_WAIT if ids._timeout is None else min(ids._timeout, _LONGEST_WAIT)
+        self.authorities = ids._authorities
         self.witness = ids._witness
         self.lock = threading.Lock()
         self.slots = _Slots(_SLOTS)
@@ -404,19 +444,48 @@ class _Cluster:
                 kept = [token for token in self.witness.tokens if token not in (*answer.sent, *answer.tokens)]
                 self.witness.tokens = (*kept, *dict.fromkeys(answer.tokens))[-_MAX_TOKENS:]
 
-    def connect(self, server: _Server) -> http.client.HTTPConnection:
+    def connect(self, server: _Server) -> tuple[http.client.HTTPConnection, float]:
+        """Returns an open connection, and the deadline of the request, which has begun before the lookup."""
+        context = None
+        if server.url.scheme == "https":
+            with self.lock:  # Loading the system's authorities takes about 0.1 s, so it happens once.
+                context = self.context = self.context or _trusting(self.authorities)
+        deadline = time.monotonic() + self.timeout
         if connection := server.take_connection():
             connection.sock.settimeout(self.timeout)
-            return connection
-        if server.url.scheme == "http":
-            connection = http.client.HTTPConnection(server.url.netloc, timeout=self.timeout)
+            return connection, deadline
+        if context:
+            connection = http.client.HTTPSConnection(server.url.netloc, context=context)
         else:
-            with self.lock:  # Loading the system's authorities takes about 0.1 s, so it happens once.
-                self.context = self.context or _trusting(self.authorities)
-            connection = http.client.HTTPSConnection(server.url.netloc, timeout=self.timeout, context=self.context)
-        connection.connect()
+            connection = http.client.HTTPConnection(server.url.netloc)
+        opened = _connect_to_any(self.look_up(server, connection.host, connection.port, deadline), deadline)
+        try:
+            opened.settimeout(_time_until(deadline))
+            connection.sock = context.wrap_socket(opened, server_hostname=connection.host) if context else opened
+        except BaseException:
+            opened.close()
+            raise
         _sockets.add(connection.sock)
-        return connection
+        return connection, deadline
+
+    def look_up(self, server: _Server, host: str, port: int, deadline: float) -> Sequence[tuple[Any, ...]]:
+        """Requests share a running lookup, so a name works even if it takes longer than the timeout."""
+        if _is_ip_address(host):
+            return socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+        with self.lock:
+            if server.lookup is None or server.lookup.expires < time.monotonic():
+                server.lookup = _Lookup(host, port)
+            lookup = server.lookup
+        if not lookup.done.wait(_time_until(deadline)):
+            raise TimeoutError(f"the lookup of {host} timed out")
+        # If the lookup has left this request little time, the next one gets the same addresses.
+        is_late = deadline - time.monotonic() < self.timeout / 2
+        with self.lock:
+            if server.lookup is lookup and (lookup.error or not is_late):
+                server.lookup = None
+        if lookup.error:
+            raise lookup.error
+        return lookup.addresses
 
     def interrupt(self, connection: socket.socket) -> None:
         if not self.is_inherited():
@@ -494,7 +563,7 @@ class _Reserved:
         """Returns whether even the newest IDs have reached half of their age."""
         return self.ranges[-1][1] - time.monotonic() < self.ids._max_age / 2
 
-    def poll(self, call: _Call, wake: Callable[[], None]) -> int | None:
+    def poll(self, call: _Call, woken: threading.Lock | asyncio.Future[None]) -> int | None:
         try:
             with self.lock:
                 if call.number is None:
@@ -502,7 +571,7 @@ class _Reserved:
                 if call.number is None:
                     self.refill_or_raise(call.deadline)
                     self.calls[call] = None
-                    call.wake = wake
+                    call.woken = woken
                 number = call.number
         except BaseException:
             self.unlock()
@@ -518,13 +587,14 @@ class _Reserved:
         self.refill()
         if time.monotonic() >= deadline:
             failures = "; ".join(self.failures.values()) or "no server has answered yet"
-            raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
+            raise Unavailable(f"no IDs within {self.ids._patience:g} s: {failures}")
 
-    def wake(self) -> None:
-        for call in self.calls.copy():
-            wake, call.wake = call.wake, None
-            if wake:
-                wake()
+    def oldest_calls(self, count: int, is_wanted: Callable[[_Call], bool]) -> list[_Call]:
+        """Doesn't copy the queue, which may have thousands of calls."""
+        with self.lock:
+            while True:
+                with contextlib.suppress(RuntimeError):  # A call has left meanwhile.
+                    return list(itertools.islice(filter(is_wanted, self.calls), count))
 
     def status(self) -> Status:
         try:
@@ -541,7 +611,7 @@ class _Reserved:
         try:
             with self.lock:
                 self.ranges.clear()
-                self.wake()
+                _wake(self.calls.copy())
         except BaseException:
             self.unlock()
             raise
@@ -603,7 +673,7 @@ class _Reserved:
             with self.lock:
                 if self.refiller is threading.current_thread():
                     self.refiller = None
-                    self.wake()
+                    _wake(self.calls.copy())
 
     def request(self, count: int) -> None:
         """Asks the servers until one issues IDs or all refuse."""
@@ -616,13 +686,12 @@ class _Reserved:
         self.due = {server: due if due > time.monotonic() else 0 for server, due in self.due.items()}
         while self.wait_for_slot():
             began = time.monotonic()
-            with self.lock:  # An interrupted call may have stayed in `calls`.
-                waiting = [call for call in self.calls.copy() if self.is_on_demand and began < call.deadline]
-            calls = [call for call in waiting if began < call.send_by][:count]
+            calls = self.oldest_calls(count, lambda call: time.monotonic() < call.send_by) if self.is_on_demand else []
             asked = len(calls) if self.is_on_demand else count
-            if asked == 0 and not waiting:  # All calls have given up.
+            # An interrupted call may have stayed in `calls`, so its deadline decides whether it has given up.
+            if asked == 0 and not self.oldest_calls(1, lambda call: time.monotonic() < call.deadline):
                 break
-            if asked == 0:  # They are about to, but new ones may come.
+            if asked == 0:  # All calls are about to give up, but new ones may come.
                 self.due = {server: max(due, began + 0.02) for server, due in self.due.items()}
                 continue
             if (server := self.cluster.choose(self.due, self.has_ranges)) is None:
@@ -700,9 +769,10 @@ class _Reserved:
     ) -> None:
         """Gives the IDs to the calls for which they were requested, or reserves them if there are none."""
         starts = [part[0] for part in ranges]
+        served = calls if ranges and not self.cluster.is_inherited() else []
         with self.lock:
-            self.wake()  # The calls need the lock, so they see all of the following.
-            for call, number in zip([] if self.cluster.is_inherited() else calls, starts):
+            _wake(served or self.calls.copy())  # The calls need the lock, so they see all of the following.
+            for call, number in zip(served, starts):
                 call.number = number
                 self.calls.pop(call, None)
             if not calls and not self.ids._is_closed:
@@ -717,6 +787,8 @@ class _Reserved:
             self.size, self.refiller = count, None
             if ranges:  # Otherwise, a call that is just giving up still needs them.
                 self.failures.clear()
+            if served and self.calls and not self.ids._is_closed:  # The other calls have stayed asleep.
+                self.refill()
 
     def is_misdirected(self, answer: dict[str, Any]) -> bool:
         return answer.get("namespace") not in (None, self.ids._namespace)
@@ -732,11 +804,11 @@ class _Reserved:
         return text.replace(self.ids._key, "***") if self.ids._key else text
 
     def post(self, server: _Server, count: int, tokens: tuple[str, ...]) -> _Answer:
-        connection = self.cluster.connect(server)
+        connection, deadline = self.cluster.connect(server)
         # The timeout of a connection applies to each read, so a slow answer could take forever.
-        deadline = threading.Timer(self.ids._timeout, self.cluster.interrupt, [connection.sock])
-        deadline.daemon = True
-        deadline.start()
+        timer = threading.Timer(deadline - time.monotonic(), self.cluster.interrupt, [connection.sock])
+        timer.daemon = True
+        timer.start()
         try:
             if self.cluster.is_inherited():
                 raise ConnectionError("the connection belongs to the parent process")
@@ -753,8 +825,8 @@ class _Reserved:
             connection.close()
             raise
         finally:
-            deadline.cancel()
-        deadline.join()  # It must not end the next request on this connection.
+            timer.cancel()
+        timer.join()  # It must not end the next request on this connection.
         if connection.sock and not self.is_misdirected(fields):
             server.keep_connection(connection)
         else:
@@ -771,9 +843,23 @@ class _Reserved:
         return _Answer(answer.status, retry_after, fields, tokens, list(filter(_TOKEN.fullmatch, values)))
 
 
-def _resolve(future: asyncio.Future[None]) -> None:
-    with contextlib.suppress(RuntimeError):  # Its loop is closed.
-        future.get_loop().call_soon_threadsafe(future.set_result, None)
+def _wake(calls: Iterable[_Call]) -> None:
+    by_loop = collections.defaultdict(list)  # Each message to an event loop costs a system call.
+    for call in calls:
+        woken, call.woken = call.woken, None
+        if isinstance(woken, asyncio.Future):
+            by_loop[woken.get_loop()].append(woken)
+        elif woken is not None:
+            woken.release()
+    for loop, futures in by_loop.items():
+        with contextlib.suppress(RuntimeError):  # It is closed.
+            loop.call_soon_threadsafe(_resolve, futures)
+
+
+def _resolve(futures: list[asyncio.Future[None]]) -> None:
+    for future in futures:
+        if not future.done():
+            future.set_result(None)
 
 
 def _parse(body: bytes) -> dict[str, Any]:
@@ -796,9 +882,28 @@ def _text(prefix: str, number: int) -> str:
     return prefix + "_" + "".join(_DIGITS[number >> shift & 31] for shift in range(60, -1, -5))
 
 
+def _seconds(name: str, value: object) -> float:
+    if isinstance(value, bool) or not isinstance(value, numbers.Real):
+        raise TypeError(f"{name} must be a number of seconds, not {value!r}")
+    seconds = float(value)
+    if math.isnan(seconds) or seconds < 0:
+        raise ValueError(f"{name} must be 0 or more seconds, not {value!r}")
+    return seconds
+
+
+def _server_url(number: int, text: object) -> urllib.parse.SplitResult:
+    message = f"server number {number} must be a URL such as http://node-1:8080"  # Its text may contain a password.
+    if not isinstance(text, str):
+        raise TypeError(message)
+    url = urllib.parse.urlsplit(text.strip())
+    if url.scheme not in ("http", "https") or not url.hostname:
+        raise ValueError(message)
+    return url
+
+
 def _read_authorities(path: str | os.PathLike[str]) -> str:
     try:
-        with open(path, encoding="ascii", errors="ignore") as file:  # Comments may have other characters.
+        with open(os.fspath(path), encoding="ascii", errors="ignore") as file:  # Comments may have other characters.
             authorities = file.read()
     except OSError as error:
         raise ValueError(f"can't read the certificate authority {path}: {error.strerror}") from None
@@ -837,6 +942,38 @@ def _singles(answer: dict[str, Any], count: int) -> list[list[Any]]:
     if not all(isinstance(text, str) and re.fullmatch("[0-9]{1,19}", text) and int(text) < 2**63 for text in texts):
         return []
     return [[int(text), int(text) + 1, 1, math.inf] for text in texts]
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
+def _time_until(deadline: float) -> float:
+    if (seconds := deadline - time.monotonic()) <= 0:
+        raise TimeoutError("timed out")
+    return seconds
+
+
+def _connect_to_any(addresses: Sequence[tuple[Any, ...]], deadline: float) -> socket.socket:
+    """Each address gets an equal share of the time that is left, so that a live one after dead ones is reached."""
+    failure = OSError("the name has no addresses")
+    for place, (family, kind, protocol, _, address) in enumerate(addresses):
+        share = _time_until(deadline) / (len(addresses) - place)
+        try:
+            with contextlib.ExitStack() as on_failure:
+                opened = on_failure.enter_context(socket.socket(family, kind, protocol))
+                opened.settimeout(share)
+                opened.connect(address)
+                opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                on_failure.pop_all()
+                return opened
+        except OSError as error:
+            failure = error
+    raise failure
 
 
 def _is_open(idle: socket.socket) -> bool:

@@ -23,6 +23,12 @@ const commands = {
     withNumbers = new Ids(urls, decodeURIComponent(key), namespace, { ...options, bigint: false });
     return 'ok';
   },
+  create(kind, json) {
+    const options = JSON.parse(decodeURIComponent(json));
+    if (kind === 'Ids') new Ids('http://127.0.0.1:1', 'key', 'orders', options);
+    else new Client('http://127.0.0.1:1', 'key', options);
+    return 'ok';
+  },
   demand() {
     onDemand = true;
     return 'ok';
@@ -36,6 +42,21 @@ const commands = {
     return 'ok';
   },
   join: async () => (await Promise.all(started.splice(0))).join(' '),
+  async burst(count) {
+    const calls = Array.from({ length: count }, () => ids.next().catch(() => 'failed'));
+    return (await Promise.all(calls)).join(' ');
+  },
+  async sleeps(count) {
+    const original = setTimeout;
+    let timers = 0;
+    globalThis.setTimeout = (...rest) => {
+      timers += 1;
+      return original(...rest);
+    };
+    await commands.burst(count);
+    globalThis.setTimeout = original;
+    return `${timers}`;
+  },
   async repeat(what, count) {
     let last;
     if (what === 'id') for (let i = Number(count); i > 0; i--) last = await withNumbers.next();
@@ -94,6 +115,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   } catch (error) {
     lastError = error;
     if (error instanceof Refused) console.log(`refused ${error.status} ${error.type}`);
+    else if (error instanceof TypeError) console.log(`invalid ${error.message}`);
     else console.log(error instanceof Unavailable ? 'unavailable' : 'closed');
   }
 }

@@ -3,11 +3,18 @@
 It reads commands from stdin and answers each with a line:
 
     open SERVERS KEY NAMESPACE RESERVE TIMEOUT PATIENCE    ok (SERVERS are separated by commas, times are seconds)
+    create Ids|Client JSON                                 ok if it accepts these options (Python, JavaScript)
+    check                                                  ok if `NewOnDemand` accepts the options of `open` (only Go)
     next COUNT                                             new IDs, drawn by 4 threads
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
     each NAMESPACES                                        a new ID of each, from one client for all namespaces
     start NAMESPACES                                       ok; like `each`, but all at once and in the background
     join                                                   the result of each started call: an ID, or `failed`
+    burst COUNT                                            the results of so many calls at once, async where possible
+    sleeps COUNT                                           how often so many calls at once have begun to wait (not Java)
+    async NAMESPACES [nested]                              ok; like `start` with `nextAsync`, but a failure shows its
+                                                           class. With `nested`, a callback calls `next` (only Java)
+    cancel                                                 whether it cancelled the oldest of these calls (only Java)
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
     threads id|each|atomic THREADS COUNT                   ok, after each thread has taken COUNT IDs from the client,
                                                            from that for all namespaces, or from a bare counter
@@ -30,19 +37,21 @@ It reads commands from stdin and answers each with a line:
     demand                                                 ok; the next client has the option `on_demand`
     drop                                                   ok; drops the client without closing it (only Rust)
 
-SERVERS and KEY are percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or
-`forked`.
+SERVERS, KEY and JSON are percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`,
+`closed` or `forked`. For a wrong option, it is `invalid MESSAGE`.
 """
 import asyncio
 import concurrent.futures
 import copy
 import functools
 import itertools
+import json
 import os
 import pickle
 import sys
 import threading
 import traceback
+import unittest.mock
 import urllib.parse
 import uuid
 
@@ -63,6 +72,23 @@ def draw_in_threads(count):
     parts = [threads.submit(way, count // 4) for way in ways]
     concurrent.futures.wait(parts)  # After an error, no call may go on into the next command.
     return [number for part in parts for number in part.result()]
+
+
+async def burst(count):
+    results = await asyncio.gather(*(ids.next_async() for _ in range(count)), return_exceptions=True)
+    return ["failed" if isinstance(result, Exception) else result for result in results]
+
+
+def sleeps(count):
+    original, waits = stint_ids._Call.time_left, itertools.count()
+
+    def time_left(call):
+        next(waits)
+        return original(call)
+
+    with unittest.mock.patch.object(stint_ids._Call, "time_left", time_left):
+        asyncio.run(burst(count))
+    return next(waits)
 
 
 def repeat_in_threads(make, number, count):
@@ -144,12 +170,16 @@ for line in sys.stdin:
             servers, key, namespace, *times = arguments
             servers = urllib.parse.unquote(servers)
             key = urllib.parse.unquote(key)
-            reserve, timeout, patience = map(float, times)
+            reserve, timeout, patience = (None if time == "None" else float(time) for time in times)
             options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
             options["on_demand"] = on_demand
             ids = stint_ids.Ids(servers.split(","), key, namespace, **options)
             client = stint_ids.Client(servers.split(","), key, **options)
             authority, on_demand = None, False
+        elif command == "create":
+            names = ["orders"] if arguments[0] == "Ids" else []
+            options = json.loads(urllib.parse.unquote(arguments[1]))
+            getattr(stint_ids, arguments[0])("http://127.0.0.1:1", "key", *names, **options)
         elif command == "demand":
             on_demand = True
         elif command == "trust":
@@ -166,6 +196,10 @@ for line in sys.stdin:
             answer = [client.next(namespace) for namespace in arguments[0].split(",")]
         elif command == "next":
             answer = draw_in_threads(int(arguments[0]))
+        elif command == "burst":
+            answer = asyncio.run(burst(int(arguments[0])))
+        elif command == "sleeps":
+            answer = [sleeps(int(arguments[0]))]
         elif command == "runs":
             answer = runs(int(arguments[0]))
         elif command == "repeat":
@@ -201,4 +235,6 @@ for line in sys.stdin:
         answer, last_error = ["unavailable"], error
     except RuntimeError:
         answer = ["closed"]
+    except (TypeError, ValueError) as error:
+        answer = ["invalid", error]
     print(*answer, flush=True)
