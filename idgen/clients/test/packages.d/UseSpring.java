@@ -16,6 +16,7 @@ public class UseSpring {
       var time = Duration.ofSeconds(10);
       var servers = List.of(System.getenv("STINT_SERVERS"));
       var settings = new StintConfiguration.Settings(servers, System.getenv("STINT_KEY"), time, time, time, null, false);
+      if (settings.toString().contains(settings.key())) throw new AssertionError("the settings print the API key");
       context.getBeanFactory().registerSingleton("settings", settings);
       context.register(StintConfiguration.class);
       context.refresh();
