@@ -197,11 +197,22 @@ async fn an_export_replaces_no_later_one_until_the_group_has_recovered() {
         program.kill().await;
     }
     roll_back(&cluster, 1).await;
-    let cluster = cluster.start_all().await;
+    let mut cluster = cluster.start_all().await;
     let line = last_line(&cluster.command(&["export", &file]).await, 1);
     assert!(line.contains("has a later state") && line.contains("IDs of orders"), "{line}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), later);
     last_line(&cluster.command(&["recover", "--yes"]).await, 0);
     last_line(&cluster.command(&["export", &file]).await, 0);
-    assert_ne!(std::fs::read_to_string(&file).unwrap(), later);
+    let recovered = std::fs::read_to_string(&file).unwrap();
+    assert_ne!(recovered, later);
+    let time_ms = &serde_json::from_str::<Value>(&later).unwrap()["allocators"]["state"]["group"]["time_ms"];
+    assert_eq!(std::fs::read_to_string(format!("{file}.{time_ms}")).unwrap(), later);
+
+    cluster.take(1).kill().await;
+    let new = Cluster::of(1).start_all().await;
+    let line = last_line(&new.command(&["export", &file]).await, 1);
+    assert!(line.contains("the export of another group"), "{line}");
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), recovered);
+    last_line(&new.command(&["import", &file]).await, 0);
+    last_line(&new.command(&["export", &file]).await, 0);
 }

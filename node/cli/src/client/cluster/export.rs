@@ -65,7 +65,7 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     if path == "-" {
         console.print(text)?;
     } else {
-        keep_later(path, &export)?;
+        keep_later(path, &export, console)?;
         let written =
             AtomicFile::create_private(path).and_then(|mut file| writeln!(file.writer, "{text}").and(Ok(file)));
         written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
@@ -83,26 +83,40 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     Ok(())
 }
 
-/// Fails if the file has a later state of the same group. That may be the only record of the IDs that were granted since.
-fn keep_later(path: &Path, export: &GroupExport) -> anyhow::Result<()> {
-    let stored = path.is_file().then(|| read(path).ok()).flatten();
-    let Some(stored) = stored.filter(|stored| stored.cluster_id == export.cluster_id) else { return Ok(()) };
+/// Makes sure that replacing the file loses nothing. It may be the only record of the IDs that were granted since, and
+/// of the keys of scrambled namespaces.
+///
+/// A state that has recovered since has skipped those IDs, so it replaces the file. So will a rolled-back one, once it
+/// has granted all of them again. In both cases, the earlier export stays under a second name.
+fn keep_later(path: &Path, export: &GroupExport, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let Some(stored) = path.is_file().then(|| read(path).ok()).flatten() else { return Ok(()) };
+    let (shown, described) = (path.display(), describe(&stored)?);
+    let lacks = export.state.lacks_from(&stored.state).map(|name| format!("IDs of {}", printable(&name)));
+    if stored.cluster_id != export.cluster_id {
+        let Some(lacks) = lacks else { return Ok(()) };
+        bail!(
+            "{shown} was kept, because it is the export of another group: {described}, with {lacks} that this one \
+             lacks; import it, or export to another file"
+        );
+    }
+    let generations = export.state.generation().cmp(&stored.state.generation());
     let indexes = export.notes.applied_index.zip(stored.notes.applied_index);
-    let lacks =
-        match (export.state.generation().cmp(&stored.state.generation()), export.state.lacks_from(&stored.state)) {
-            (Ordering::Greater, _) => return Ok(()),
-            (Ordering::Less, _) => "a recovery".to_owned(),
-            (Ordering::Equal, Some(name)) => format!("IDs of {}", printable(&name)),
-            (Ordering::Equal, None) if indexes.is_some_and(|(own, stored)| own < stored) => "log entries".to_owned(),
-            (Ordering::Equal, None) => return Ok(()),
-        };
-    bail!(
-        "{} was kept, because it has a later state: {}, with {lacks} that the allocators lack. If a majority runs, it \
-         was rolled back: run `stint cluster recover`. Otherwise the member that answered is behind: import that file, \
-         or export to another one",
-        path.display(),
-        describe(&stored)?
-    )
+    let lacks = match (generations, lacks) {
+        (_, Some(lacks)) => lacks,
+        (Ordering::Less, None) => "a recovery".to_owned(),
+        (Ordering::Equal, None) if indexes.is_some_and(|(own, stored)| own < stored) => "log entries".to_owned(),
+        _ => return Ok(()),
+    };
+    let copy = path.with_added_extension(stored.state.time_ms().to_string());
+    std::fs::copy(path, &copy).with_context(|| format!("can't write {}", copy.display()))?;
+    ensure!(
+        generations.is_gt(),
+        "{shown} was kept, because it has a later state: {described}, with {lacks} that the allocators lack. If a \
+         majority runs, it was rolled back: see \"Declare a rollback\" in docs/running/backup.md. Otherwise the member \
+         that answered is behind, so import that file"
+    );
+    console.note(format_args!("the earlier export has {lacks} that were lost, so it stays as {}", copy.display()));
+    Ok(())
 }
 
 pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
