@@ -40,7 +40,7 @@ pub(super) type Done = oneshot::Sender<Result<(), Refusal>>;
 
 impl AllocatorMember {
     /// Whether this node founds a cluster at `stint cluster init`, as long as it is empty.
-    pub(super) fn awaits_init(&self) -> bool {
+    pub(crate) fn awaits_init(&self) -> bool {
         let options = &self.options;
         !options.bootstrap && options.cluster_id.is_none() && options.peers.contains_key(&self.identity.node_id)
     }

@@ -87,7 +87,8 @@ impl Advice {
                 "stintnoleader",
                 "no allocator has answered at the addresses in cluster.allocators",
                 "If a host or port there is wrong, correct it and restart this node. Otherwise start the allocators, \
-                 or repair the network. Leave nodes that still work running.",
+                 or repair the network. If they run but are empty, mount their volumes; only a new cluster needs \
+                 `stint cluster init`. Leave nodes that still work running.",
             )
             .because(error),
             Finding::OwnAllocatorStopped(error) => Self::new(

@@ -18,7 +18,7 @@ impl Advice {
             "the allocators were rolled back, so IDs may have been repeated",
             format!(
                 "Restart the services that reserve IDs. Then look for duplicates from {since} until that restart, \
-                 and resume the paused namespaces."
+                 repeat your changes of floors, namespaces and API keys since then, and resume what is paused."
             ),
         )
         .because(&format!(

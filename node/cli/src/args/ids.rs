@@ -170,7 +170,7 @@ pub struct SetNamespaceArgs {
     /// The lowest ID (if scrambled: counter) that nodes can receive from now on; it never goes down again
     #[arg(long, value_name = "ID")]
     pub floor: Option<u64>,
-    /// End the pause after a restore; first restart the nodes and clients, then name a floor above all that was issued
+    /// End the pause after a restore; first restart the clients, then name a floor above all that was issued
     #[arg(long, requires = "floor")]
     pub resume: bool,
     /// The new highest ID; it can only rise

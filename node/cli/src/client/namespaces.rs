@@ -181,7 +181,8 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
                 console.note("any ID below it may have been issued until now; new IDs begin there");
             }
         } else if !args.resume && namespace.text("kind") != "periodic" && namespace.text("granted") != "0" {
-            console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
+            console
+                .note("nodes drop their lower IDs within two seconds, but clients keep theirs until you restart them");
         }
     }
     if is_paused {

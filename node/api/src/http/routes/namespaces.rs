@@ -102,7 +102,7 @@ pub(crate) struct UpdateNamespaceRequest {
     /// The most IDs that a node reserves at once.
     #[schema(minimum = 1, maximum = 1_073_741_824)]
     max_block: Option<u64>,
-    /// Ends the pause after a restore. First restart the nodes and clients that have reserved IDs. Then send this with a
+    /// Ends the pause after a restore. First restart the clients that have reserved IDs. Then send this with a
     /// `floor` above all IDs that were issued.
     #[serde(default)]
     resume: bool,
@@ -357,9 +357,8 @@ pub(crate) async fn get_namespace(
 
 /// Change a namespace, or end its pause
 ///
-/// Nodes keep the IDs that they already have, even if these exceed the new quota or are below the new floor. To drop
-/// these IDs, restart the nodes. If a namespace of a pattern doesn't exist yet, a `floor` creates it with the pattern's
-/// settings.
+/// Nodes drop their IDs below a new floor within two seconds, but keep those that exceed a new quota. Clients keep all
+/// their IDs. If a namespace of a pattern doesn't exist yet, a `floor` creates it with the pattern's settings.
 #[utoipa::path(
     patch,
     path = "/api/v1/namespaces/{name}",
