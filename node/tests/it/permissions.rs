@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 65] = [
+const OPERATIONS: [(&str, &str, &str); 66] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -27,6 +27,7 @@ const OPERATIONS: [(&str, &str, &str); 65] = [
     ("GET /cluster", "admin", ""),
     ("GET /diagnosis", "admin", ""),
     ("POST /cluster/leader", "admin", r#"{"node_id": 9}"#),
+    ("POST /cluster/recover", "admin", r#"{"since": "2999-01-01T00:00:00Z"}"#),
     ("POST /cluster/reset-time", "admin", ""),
     ("POST /cluster/members", "admin", r#"{"node_id": 9, "address": "127.0.0.1:1"}"#),
     ("DELETE /cluster/members/{node_id}", "admin", ""),

@@ -44,7 +44,7 @@ async fn a_wrong_allocator_setting_prints_one_error_line_and_exits_with_64() {
              1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101",
         ),
         (
-            &["--node-id", "4", "--peers", THREE],
+            &["--node-id", "4", "--peers", THREE, "--bootstrap"],
             &[],
             "`cluster.peers` (flag --peers): must contain this node, 4 (`cluster.node_id`, --node-id), but contains \
              only 1, 2, 3",

@@ -78,6 +78,7 @@ async fn a_missing_or_foreign_peer_changes_nothing() {
 async fn an_interrupted_command_can_be_repeated() {
     let mut cluster = Cluster::of(3);
     start_waiting(&mut cluster, 1..=3).await;
+    assert!(last_line(&cluster.command(&["status"]).await, 1).contains("it waits for `stint cluster init`"));
     // The command has reached only the first member, which then restarts together with the third.
     assert_eq!(super::rpc::Caller::operator(&cluster, 1).call("/member/init", "").await.0, 200);
     for member in [1, 3] {

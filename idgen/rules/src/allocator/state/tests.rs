@@ -331,18 +331,22 @@ fn log_entries_are_pinned() {
         let entry = Stamped { at_ms: 300, command };
         assert_eq!((&entry.encode()[..], Stamped::decode(bytes)), (&bytes[..], Ok(entry)));
     }
+    let witness = Some(crate::allocator::Witness { clock_ms: 9, api_key: Some("k".to_owned()) });
     for (command, bytes) in [
         (Command::Recover(crate::allocator::Loss::Rollback { since_ms: 9 }), &b"\x07\x00\x11\x02\x09"[..]),
         (Command::Pause { namespace: name("a") }, b"\x07\x00\x12\x01a"),
         (Command::Resume { namespace: name("a"), floor: 9 }, b"\x07\x00\x13\x01a\x09"),
         (Command::RaiseLimit { namespace: name("a"), limit: 9 }, b"\x07\x00\x14\x01a\x09"),
         (Command::TakeCompact { namespace: name("a"), count: 9 }, b"\x0a\x00\x1e\x01a\x09"),
+        (Command::RevokeBelow { namespace: name("a"), floor: 9, resume: true }, b"\x0b\x00\x1f\x01a\x09\x01"),
+        (Command::RecoverFrom { loss: crate::allocator::Loss::Copy, witness }, b"\x0b\x00\x20\x00\x01\x09\x01\x01k"),
+        (Command::ImportFrom { cluster_id: 9 }, b"\x0b\x00\x21\x09"),
         (Command::ResetTime, b"\x07\x00\x15"),
         (State::default().export(0).unwrap().import_commands().pop().unwrap(), b"\x07\x00\x16\x00\x03"),
     ] {
         assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);
     }
-    assert_eq!(Stamped::decode(b"\x0b\xac"), Err(DecodeError::Newer { found: 11, supported: 10 }));
+    assert_eq!(Stamped::decode(b"\x0c\xac"), Err(DecodeError::Newer { found: 12, supported: 11 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
         assert_eq!(Reply::decode(&reply.encode()), Ok(reply));
     }
@@ -356,13 +360,13 @@ fn commands_between_nodes_are_pinned() {
     {
         assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
     }
-    assert_eq!(Command::decode(b"\x0a\x09"), Err(DecodeError::Newer { found: 10, supported: 9 }));
+    assert_eq!(Command::decode(b"\x0b\x09"), Err(DecodeError::Newer { found: 11, supported: 10 }));
     assert!(matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. })));
 }
 
 #[test]
 fn a_damaged_snapshot_never_becomes_a_state_that_breaks_a_rule() {
-    assert_eq!(State::decode(b"\x09"), Err(DecodeError::Newer { found: 9, supported: 8 }));
+    assert_eq!(State::decode(b"\x0a"), Err(DecodeError::Newer { found: 10, supported: 9 }));
     for (sample, end) in [SAMPLE, SAMPLE_V1].iter().flat_map(|sample| (0..sample.len()).map(move |end| (sample, end))) {
         assert!(matches!(State::decode(&sample[..end]), Err(DecodeError::Corrupt { .. })), "cut at {end}");
     }
