@@ -173,12 +173,13 @@ impl World {
         self.until(sim, AGREED_WITHIN, "all members have applied the same entries", |_, looked| {
             looked && self.agree(&voters)
         })?;
-        let term = self.highest_term();
+        // The lowest, because an election may have begun already.
+        let term = self.terms().min();
         if let Some(platter) = nemesis.roll_back_a_follower(self, sim) {
             // A preferred member may take the lead at this very moment. It doesn't know what the follower had
             // acknowledged, and only sends it the missing entries.
             self.until(sim, AGREED_WITHIN, "the follower's loss is noticed", |_, looked| {
-                platter.is_copy() || (looked && self.highest_term() > term)
+                platter.is_copy() || (looked && self.terms().max() > term)
             })?;
             self.until(sim, AGREED_WITHIN, "the follower has caught up", |_, looked| {
                 looked && !platter.is_copy() && self.agree(&voters)
@@ -330,8 +331,8 @@ impl World {
         agree
     }
 
-    fn highest_term(&self) -> Option<u64> {
-        self.allocators.iter().filter_map(|host| host.observe(false)).map(|member| member.term).max()
+    fn terms(&self) -> impl Iterator<Item = u64> {
+        self.allocators.iter().filter_map(|host| host.observe(false)).map(|member| member.term)
     }
 
     /// Which clients must receive what at the end.
