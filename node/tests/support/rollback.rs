@@ -1,8 +1,7 @@
 //! Machines that serve IDs, and that can go back to a snapshot of their disks without being able to tell.
 
-use std::time::Instant;
-
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::trio::{SETTINGS, Trio};
 use super::{Client, Program, eventually, faketime, shell};
