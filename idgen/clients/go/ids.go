@@ -224,7 +224,7 @@ type silence struct{ error }
 
 func (s silence) Unwrap() error { return s.error }
 
-var errNoAnswer = errors.New("no server has answered yet")
+var errNoAnswer = errors.New("no answer for this call yet")
 
 // New creates a client. It panics if there are no servers. If the Config is invalid in another way, Next fails at once
 // with ErrInvalidConfig.

@@ -586,7 +586,7 @@ class _Reserved:
             raise Refused(*self.refusal)
         self.refill()
         if time.monotonic() >= deadline:
-            failures = "; ".join(self.failures.values()) or "no server has answered yet"
+            failures = "; ".join(self.failures.values()) or "no answer for this call yet"
             raise Unavailable(f"no IDs within {self.ids._patience:g} s: {failures}")
 
     def oldest_calls(self, count: int, is_wanted: Callable[[_Call], bool]) -> list[_Call]:

@@ -43,5 +43,5 @@ pub struct Problem {
 }
 
 fn listed(failures: &[String]) -> String {
-    if failures.is_empty() { "no server has answered yet".to_owned() } else { failures.join("; ") }
+    if failures.is_empty() { "no answer for this call yet".to_owned() } else { failures.join("; ") }
 }

@@ -60,7 +60,7 @@ fn an_async_call_is_woken_at_its_deadline_while_a_request_hangs() {
     let ids = builder.patience(Duration::from_millis(20)).build().unwrap();
     for _ in 0..2 {
         let Poll::Ready(Err(error)) = result_after(&ids, || ()) else { panic!("the call didn't fail") };
-        assert_eq!(error.to_string(), "no IDs from Stint within 20ms: no server has answered yet");
+        assert_eq!(error.to_string(), "no IDs from Stint within 20ms: no answer for this call yet");
     }
 }
 
