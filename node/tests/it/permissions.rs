@@ -27,7 +27,7 @@ const OPERATIONS: [(&str, &str, &str); 66] = [
     ("GET /cluster", "admin", ""),
     ("GET /diagnosis", "admin", ""),
     ("POST /cluster/leader", "admin", r#"{"node_id": 9}"#),
-    ("POST /cluster/recover", "admin", r#"{"since": "2999-01-01T00:00:00Z"}"#),
+    ("POST /cluster/recover", "admin", r#"{"since_ms": 1}"#),
     ("POST /cluster/reset-time", "admin", ""),
     ("POST /cluster/members", "admin", r#"{"node_id": 9, "address": "127.0.0.1:1"}"#),
     ("DELETE /cluster/members/{node_id}", "admin", ""),
