@@ -358,11 +358,11 @@ class Ids {
       while (call.id === undefined) {
         if (this.#isClosed) throw new Error('the client is closed');
         if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
-        this.#refill();
         if (now >= deadline) {
           const failures = [...this.#failures.values()].join('; ') || 'no answer for this call yet';
           throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
         }
+        this.#refill();
         await this.#sleep(call, deadline - now);
         now = performance.now();
       }

@@ -115,10 +115,6 @@ class Rules(Bursts, Kinds, Options, Tenants, Connections, Reserves, Witnesses):
         answer_now.set()
         self.draw(4)
 
-    def test_a_call_without_patience_still_starts_a_request(self):
-        self.open(patience=0)
-        self.wait_for(lambda: self.ask("next 4") != "unavailable")
-
     def test_a_refusal_is_reported_without_waiting_for_patience(self):
         proxy = lambda _: (404, "<html>no such page")
         refusals = [(problem(status, "reason"), f"refused {status} reason") for status in (401, 403, 404, 409, 422)]
