@@ -15,7 +15,7 @@ const { readFileSync } = require('node:fs');
 const { Agent, request } = require('node:https');
 const { createSecureContext } = require('node:tls');
 
-const VERSION = '0.1.16';
+const VERSION = '0.1.17';
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const REFUSALS = 16;
@@ -358,11 +358,12 @@ class Ids {
       while (call.id === undefined) {
         if (this.#isClosed) throw new Error('the client is closed');
         if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
+        this.#refill();
+        if (this.#options.patience === 0) this.#isWanted = this.#isRefilling; // No call stays to wait for it.
         if (now >= deadline) {
           const failures = [...this.#failures.values()].join('; ') || 'no answer for this call yet';
           throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
         }
-        this.#refill();
         await this.#sleep(call, deadline - now);
         now = performance.now();
       }

@@ -34,7 +34,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, NoReturn
 
-_VERSION = "0.1.16"
+_VERSION = "0.1.17"
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
 # One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 _REFUSALS = 16
@@ -134,7 +134,9 @@ class Ids:
         self._servers = [_server_url(number, url) for number, url in enumerate(urls, 1)]
         if not self._servers:
             raise ValueError("there must be at least one server")
-        self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
+        if not isinstance(key, str):
+            raise TypeError(f"the API key must be a str, not {type(key).__name__}")
+        self._key = key.strip(" \t\r\n")  # Keys from files end with a line break.
         self._reserve = min(_seconds("reserve", reserve), _LONGEST_RESERVE)
         self._timeout = None if timeout is None else _seconds("timeout", timeout)
         self._patience = _seconds("patience", patience)
@@ -627,7 +629,7 @@ class _Reserved:
         if earned > _MAX_COUNT:
             enough = _MAX_COUNT
         self.spare = earned - _MAX_COUNT
-        if self.may_earn and self.left > max(self.size // 2, self.spare):  # The rate has fallen.
+        if self.may_earn and self.left > max(self.size // 2, self.spare) and not self.calls:  # The rate has fallen.
             return
         count = int(min(max(enough, 100), self.max_count, self.size * 10))
         # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
@@ -767,14 +769,22 @@ class _Reserved:
     def finish(
         self, ranges: list[list[Any]], calls: list[_Call], refusal: tuple[int, str, str] | None, count: int
     ) -> None:
-        """Gives the IDs to the calls for which they were requested, or reserves them if there are none."""
+        """Gives the IDs to the calls for which they were requested, or reserves them if there are none.
+
+        It wakes one call for each ID. A reserved ID is only taken by the call itself, so that a cancelled one takes
+        none. The calls that stay asleep get another refill at once, because the woken ones may never run.
+        """
         starts = [part[0] for part in ranges]
-        served = calls if ranges and not self.cluster.is_inherited() else []
+        received = sum((end - start) // step for start, end, step, _ in ranges)
+        is_usable = bool(ranges) and not self.cluster.is_inherited()
         with self.lock:
-            _wake(served or self.calls.copy())  # The calls need the lock, so they see all of the following.
-            for call, number in zip(served, starts):
-                call.number = number
-                self.calls.pop(call, None)
+            woken = (calls or self.oldest_calls(received, lambda _: True)) if is_usable else list(self.calls.copy())
+            _wake(woken)  # The calls need the lock, so they see all of the following.
+            if is_usable:
+                for call in woken:
+                    self.calls.pop(call, None)
+                for call, number in zip(calls, starts):
+                    call.number = number
             if not calls and not self.ids._is_closed:
                 # Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
                 if starts != sorted(starts):
@@ -782,12 +792,12 @@ class _Reserved:
                     self.may_earn = False
                 self.ranges.extend((iter(range(start, end, step)), expires) for start, end, step, expires in ranges)
                 self.has_ranges |= bool(ranges)
-                self.left += sum((end - start) // step for start, end, step, _ in ranges)
+                self.left += received
             self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0
             self.size, self.refiller = count, None
             if ranges:  # Otherwise, a call that is just giving up still needs them.
                 self.failures.clear()
-            if served and self.calls and not self.ids._is_closed:  # The other calls have stayed asleep.
+            if is_usable and self.calls and not self.ids._is_closed:
                 self.refill()
 
     def is_misdirected(self, answer: dict[str, Any]) -> bool:

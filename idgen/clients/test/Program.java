@@ -74,6 +74,7 @@ public class Program {
         case "next" -> next(Integer.parseInt(line[1]));
         case "each" -> String.join(" ", Stream.of(line[1].split(",")).map(name -> "" + client.next(name)).toList());
         case "burst" -> burst(Integer.parseInt(line[1]));
+        case "sleeps" -> String.valueOf(sleeps(Integer.parseInt(line[1])));
         case "async" -> startAsync(line[1].split(","), line.length > 2);
         case "cancel" -> String.valueOf(FUTURES.remove(0).cancel(false));
         case "runs" -> runs(Integer.parseInt(line[1]));
@@ -137,6 +138,17 @@ public class Program {
   private static String burst(int count) {
     var calls = Stream.generate(ids::nextAsync).limit(count).toList();
     return String.join(" ", calls.stream().map(call -> call.handle(Program::shown).join()).toList());
+  }
+
+  /** Futures are never woken. So a blocking call waits behind them, and stands for an average one, which is halfway. */
+  private static long sleeps(int count) {
+    var calls = Stream.generate(ids::nextAsync).limit(count - 1).toList();
+    long thread = Thread.currentThread().getId();
+    long before = ManagementFactory.getThreadMXBean().getThreadInfo(thread).getWaitedCount();
+    ids.next();
+    long waits = ManagementFactory.getThreadMXBean().getThreadInfo(thread).getWaitedCount() - before;
+    calls.forEach(CompletableFuture::join);
+    return waits * count / 2;
   }
 
   private static String shown(Long id, Throwable error) {

@@ -27,6 +27,8 @@ class Slow(Periodic):
 
 
 class Bursts:
+    most_sleeps = 2  # of an average call
+
     def burst(self, count: int) -> tuple[list[int], int]:
         """Returns the IDs in order, and how many calls have failed."""
         results = self.ask(f"burst {count}").split()
@@ -42,8 +44,14 @@ class Bursts:
         server = Slow()
         self.open(server)
         # If each answer woke all calls, they would wait 15 times each.
-        self.assertLess(int(self.ask(f"sleeps {CALLS}")), 2 * CALLS)
+        self.assertLess(int(self.ask(f"sleeps {CALLS}")), self.most_sleeps * CALLS)
         self.assertEqual(server.next, CALLS + 1)
+
+    def test_an_answer_with_ranges_wakes_only_as_many_calls_as_it_has_ids(self) -> None:
+        self.server.answer = lambda count: time.sleep(0.5 if self.server.next == 1 else 0.01) or self.server.issue(count)
+        self.open(reserve=0)
+        self.assertLess(int(self.ask(f"sleeps {CALLS}")), self.most_sleeps * CALLS)
+        self.assertLessEqual(self.server.next, CALLS + 301)
 
     def test_a_burst_that_is_larger_than_the_reserve_gets_each_id_once(self) -> None:
         self.open(reserve=0)
@@ -57,8 +65,7 @@ class Bursts:
 
 
 class JavaFutures:
-    # A future is completed only once. How often a thread wakes depends on the lock and the scheduler.
-    test_an_answer_with_compact_numbers_wakes_only_the_calls_that_it_serves = None
+    most_sleeps = 8  # A thread also sleeps for the lock, and wakes each second.
 
     def hold(self, server: Server) -> Any:
         """Holds the server's answers until the returned event is set."""

@@ -31,6 +31,10 @@ class Options:
     def test_a_timeout_of_0_is_refused(self) -> None:
         self.assert_refused("timeout is 0", timeout=0)
 
+    def test_calls_without_patience_succeed_once_ids_have_arrived(self) -> None:
+        self.open(patience=0)
+        self.assertEqual(self.first_success("runs 1"), "1-1")
+
     def test_fractions_a_reserve_of_0_and_endless_times_work(self) -> None:
         for times in [(0, 25.00025, 30.00025), ("Infinity",) * 3]:
             server = Server()
@@ -104,3 +108,4 @@ class GoOptions:
         self.draw(4)
 
     test_a_timeout_of_0_is_refused = None
+    test_calls_without_patience_succeed_once_ids_have_arrived = None  # A call whose context has ended does nothing.

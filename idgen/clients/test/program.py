@@ -11,7 +11,7 @@ It reads commands from stdin and answers each with a line:
     start NAMESPACES                                       ok; like `each`, but all at once and in the background
     join                                                   the result of each started call: an ID, or `failed`
     burst COUNT                                            the results of so many calls at once, async where possible
-    sleeps COUNT                                           how often so many calls at once have begun to wait (not Java)
+    sleeps COUNT                                           how often so many calls at once have begun to wait
     async NAMESPACES [nested]                              ok; like `start` with `nextAsync`, but a failure shows its
                                                            class. With `nested`, a callback calls `next` (only Java)
     cancel                                                 whether it cancelled the oldest of these calls (only Java)

@@ -15,6 +15,7 @@ from bursts import Bursts, JavaFutures
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
 from kinds import Kinds
+from names import Names
 from options import DynamicOptions, EmptyAddresses, GoOptions, Options, PythonOptions
 from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
@@ -25,7 +26,7 @@ from witnesses import PythonWitnesses, Witnesses
 DEADLINE = 30
 
 
-class Rules(Bursts, Kinds, Options, Tenants, Connections, Reserves, Witnesses):
+class Rules(Bursts, Kinds, Options, Tenants, Connections, Names, Reserves, Witnesses):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -33,9 +34,10 @@ class Rules(Bursts, Kinds, Options, Tenants, Connections, Reserves, Witnesses):
         cls.program = cls.start()
 
     @classmethod
-    def start(cls, **variables):
+    def start(cls, launcher=(), **variables):
         program, pipe = pathlib.Path(sys.argv[1], cls.__name__.lower()), subprocess.PIPE
-        return subprocess.Popen([program], stdin=pipe, stdout=pipe, encoding="utf-8", env={**os.environ, **variables})
+        environment = {**os.environ, **variables}
+        return subprocess.Popen([*launcher, program], stdin=pipe, stdout=pipe, encoding="utf-8", env=environment)
 
     @classmethod
     def tearDownClass(cls):

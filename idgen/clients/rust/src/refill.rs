@@ -44,7 +44,7 @@ impl Refill {
         Self { due, cluster, namespace, was_refused: false, has_ranges: false, form }
     }
 
-    /// Requests `count` IDs, and more for as long as calls wait for their own.
+    /// Requests `count` IDs, and more for as long as calls wait.
     pub(crate) fn fill(&mut self, shared: &Shared, mut count: u64) {
         while let Some(next) = self.fill_once(shared, count) {
             count = next;

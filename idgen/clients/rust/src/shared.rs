@@ -34,7 +34,8 @@ struct State {
     refusal: Option<(Problem, Instant)>,
     /// Each server's last error since IDs last arrived.
     failures: Vec<String>,
-    /// All calls that wait for an ID. Each blocking one has its own condition variable, so that it can be woken alone.
+    /// The calls that sleep until there is an ID for them. Each blocking one has its own condition variable, so that it
+    /// can be woken alone.
     calls: BTreeMap<Ticket, Option<Arc<Condvar>>>,
     /// For namespaces whose IDs can't be reserved: the ID fetched for each waiting call, until the call picks it up.
     /// Each ID was requested after its call began.
@@ -53,6 +54,14 @@ pub(crate) type Ticket = (Instant, u64);
 impl State {
     fn recent_refusal(&self) -> Option<&Problem> {
         self.refusal.as_ref().filter(|(_, time)| time.elapsed() < REFUSAL_LASTS).map(|(problem, _)| problem)
+    }
+
+    /// Takes a call out of the queue, and wakes it if it blocks. The waker of an async one is returned instead.
+    fn dequeue(&mut self, ticket: Ticket) -> Option<Waker> {
+        if let Some(woken) = self.calls.remove(&ticket)? {
+            woken.notify_one();
+        }
+        self.waiting.remove(&ticket)
     }
 }
 
@@ -81,8 +90,9 @@ impl Shared {
             return result;
         }
         let woken = Arc::new(Condvar::new());
-        let ticket @ (deadline, _) = self.enter(&mut state, Some(Arc::clone(&woken)));
+        let ticket @ (deadline, _) = self.new_ticket(&mut state);
         loop {
+            state.calls.insert(ticket, Some(Arc::clone(&woken)));
             state = wait(&woken, state, Some(deadline));
             if let Some(result) = self.take(&mut state, Some(ticket)) {
                 state.calls.remove(&ticket);
@@ -109,12 +119,9 @@ impl Shared {
         self.wake_all(state);
     }
 
-    /// Registers a waiting call, and returns its ticket.
-    fn enter(&self, state: &mut State, woken: Option<Arc<Condvar>>) -> Ticket {
+    fn new_ticket(&self, state: &mut State) -> Ticket {
         state.tickets += 1;
-        let ticket = (Instant::now() + self.patience, state.tickets);
-        state.calls.insert(ticket, woken);
-        ticket
+        (Instant::now() + self.patience, state.tickets)
     }
 
     /// Returns the result of a call, or nothing if it must wait. A call gets its ticket when it first waits.
@@ -129,7 +136,7 @@ impl Shared {
         if state.order.is_none()
             && state.stock.is_low()
             && state.recent_refusal().is_none()
-            && let Some(count) = state.stock.order()
+            && let Some(count) = state.stock.order(false)
         {
             if let Err(error) = self.spawn("stint-ids", move |shared| shared.fill(count)) {
                 return Some(id.ok_or(error));
@@ -206,11 +213,9 @@ impl Shared {
         state.failures.clear();
         let mut wakers = Vec::new();
         for (ticket, single) in calls.iter().zip(singles) {
-            let Some(blocking) = state.calls.remove(ticket) else { continue };
-            state.served.insert(*ticket, single.first());
-            wakers.extend(state.waiting.remove(ticket));
-            if let Some(woken) = blocking {
-                woken.notify_one();
+            if state.calls.contains_key(ticket) {
+                state.served.insert(*ticket, single.first());
+                wakers.extend(state.dequeue(*ticket));
             }
         }
         drop(state);
@@ -226,23 +231,32 @@ impl Shared {
         self.lock().failures = failures;
     }
 
-    /// Ends the refill with the answer to its last request, which was for `count` IDs. If calls still wait for their
-    /// own IDs, they stay asleep, and this returns the count of the next refill, which must follow.
+    /// Ends the refill with the answer to its last request, which was for `count` IDs, and wakes one call for each ID.
+    /// Such a call takes its ID itself, so that a cancelled one takes none. If other calls stay asleep, this returns the
+    /// count of the next refill, which must follow, because the woken calls may never run.
     pub(crate) fn deliver(&self, count: u64, answer: Result<Vec<Range>, Problem>) -> Option<u64> {
         let mut state = self.lock();
-        let concerns_no_call = answer.as_ref().is_ok_and(Vec::is_empty);
         state.refusal = answer.as_ref().err().map(|problem| (problem.clone(), Instant::now()));
         let ranges = answer.unwrap_or_default();
+        let received = usize::try_from(ranges.iter().map(Range::len).sum::<u64>()).unwrap_or(usize::MAX);
         // Otherwise, a call that is just giving up still needs the failures.
-        if !ranges.is_empty() {
+        if received > 0 {
             state.failures.clear();
         }
         state.stock.add(count, ranges);
-        let next = if concerns_no_call && !state.calls.is_empty() { state.stock.order() } else { None };
-        state.order = next;
-        if next.is_none() {
+        state.order = None;
+        if state.refusal.is_some() {
             self.wake_all(state);
+            return None;
         }
+        let oldest: Vec<_> = state.calls.keys().take(received).copied().collect();
+        let wakers: Vec<_> = oldest.into_iter().filter_map(|ticket| state.dequeue(ticket)).collect();
+        if !state.calls.is_empty() {
+            state.order = state.stock.order(true);
+        }
+        let next = state.order;
+        drop(state);
+        wakers.into_iter().for_each(Waker::wake);
         next
     }
 
@@ -280,7 +294,8 @@ impl AsyncCall<'_> {
             shared.spawn("stint-ids-timer", Shared::wake_calls_at_their_deadlines)?;
             state.has_timer = true;
         }
-        let ticket = *self.ticket.get_or_insert_with(|| shared.enter(&mut state, None));
+        let ticket = *self.ticket.get_or_insert_with(|| shared.new_ticket(&mut state));
+        state.calls.insert(ticket, None);
         let replaced = state.waiting.insert(ticket, waker.clone());
         if state.waiting.first_key_value().is_some_and(|(first, _)| *first == ticket) {
             shared.changed.notify_all(); // Tell the thread that times out async calls about this deadline.

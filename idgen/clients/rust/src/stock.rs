@@ -123,15 +123,16 @@ impl Stock {
     }
 
     /// Returns how many IDs to request, and begins to measure the rate again. `None` if the rate has fallen, so that
-    /// enough are left.
-    pub(crate) fn order(&mut self) -> Option<u64> {
+    /// enough are left, unless calls are waiting for more.
+    pub(crate) fn order(&mut self, is_awaited: bool) -> Option<u64> {
         let elapsed = self.used_since.elapsed().max(Duration::from_millis(1));
         let enough = u128::from(self.used) * self.reserve.as_millis() / elapsed.as_millis();
         self.spare = self.earn(elapsed.as_secs_f64()).saturating_sub(MAX_COUNT);
         (self.used, self.used_since) = (0, Instant::now());
         let wanted = u64::try_from(enough).ok().filter(|_| self.spare == 0).unwrap_or(MAX_COUNT);
         // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
-        self.is_low().then(|| wanted.clamp(MIN_COUNT, self.max_count).min(10 * self.last_count))
+        let count = wanted.clamp(MIN_COUNT, self.max_count).min(10 * self.last_count);
+        (is_awaited || self.is_low()).then_some(count)
     }
 
     /// Adds the used IDs to the rates. Returns how many IDs this client may hold, if that is more than usual.
