@@ -298,6 +298,8 @@ class _Call:
 
     def __exit__(self, *_: object) -> None:
         self.reserved.calls.pop(self, None)
+        if self.number is None and self.reserved.ranges:  # It was woken for an ID, which another call can have.
+            self.reserved.wake_all()
 
     def poll(self, woken: threading.Lock | asyncio.Future[None]) -> int | None:
         """Returns the ID, or raises the error. Otherwise, `woken` is released or resolved when to poll again."""
@@ -613,7 +615,16 @@ class _Reserved:
         try:
             with self.lock:
                 self.ranges.clear()
+                self.wake_all()
+        except BaseException:
+            self.unlock()
+            raise
+
+    def wake_all(self) -> None:
+        try:
+            with self.lock:
                 _wake(self.calls.copy())
+                self.calls.clear()
         except BaseException:
             self.unlock()
             raise

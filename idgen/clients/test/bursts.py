@@ -8,7 +8,7 @@ import unittest
 from typing import Any
 
 from exhaustion import NAMESPACES
-from servers import Compact, Periodic, Server, problem
+from servers import KEY, Compact, Periodic, Server, problem
 
 CALLS = 3_000
 
@@ -62,6 +62,26 @@ class Bursts:
         server.last = 250
         self.open(server, patience=3_600)
         self.assertEqual(self.burst(1_000), (list(range(1, 251)), 750))
+
+
+class PythonBursts:
+    def test_a_woken_call_that_is_cancelled_leaves_its_id_to_the_next_one(self) -> None:
+        freeze = self.freeze()
+        self.server.answer = lambda _: self.server.issue(1) if self.server.next == 1 else freeze("")
+        script = f"""if True:
+            import asyncio, time, stint_ids
+            async def main():
+                ids = stint_ids.Ids("{self.server.url}", "{KEY}", "orders", timeout=None, patience=3600)
+                first, second = (asyncio.create_task(ids.next_async()) for _ in range(2))
+                await asyncio.sleep(0)
+                while not ids.status().left and not first.done():
+                    time.sleep(0.01)
+                first.cancel()
+                assert await asyncio.wait_for(second, 20) == 1 and first.cancelled()
+            asyncio.run(main())"""
+        issue = self.server.answer
+        self.server.answer = lambda count: time.sleep(0.5) or issue(count)  # Both calls wait by then.
+        self.run_python(sys.executable, "-c", script)
 
 
 class JavaFutures:

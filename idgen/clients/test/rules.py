@@ -11,7 +11,7 @@ import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
-from bursts import Bursts, JavaFutures
+from bursts import Bursts, JavaFutures, PythonBursts
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
 from kinds import Kinds
@@ -379,7 +379,8 @@ class SharingThreads:
 
 
 class Python(
-    Rules, OwnPool, PythonConnections, PythonOptions, PythonWitnesses, DyingRefills, Serializing, unittest.TestCase
+    Rules, OwnPool, PythonBursts, PythonConnections, PythonOptions, PythonWitnesses, DyingRefills, Serializing,
+    unittest.TestCase,
 ):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()

@@ -102,7 +102,7 @@ impl Shared {
     }
 
     pub(crate) async fn next_async(self: &Arc<Self>) -> Result<i64, Error> {
-        let mut call = AsyncCall { shared: self, ticket: None };
+        let mut call = AsyncCall { shared: self, ticket: None, is_done: false };
         future::poll_fn(|context| call.poll(context.waker())).await
     }
 
@@ -281,6 +281,7 @@ impl Shared {
 struct AsyncCall<'a> {
     shared: &'a Arc<Shared>,
     ticket: Option<Ticket>,
+    is_done: bool,
 }
 
 impl AsyncCall<'_> {
@@ -288,6 +289,7 @@ impl AsyncCall<'_> {
         let shared = self.shared;
         let mut state = shared.lock();
         if let Some(result) = shared.take(&mut state, self.ticket) {
+            self.is_done = true;
             return Poll::Ready(result);
         }
         if !state.has_timer {
@@ -313,7 +315,12 @@ impl Drop for AsyncCall<'_> {
         state.calls.remove(&ticket);
         state.served.remove(&ticket);
         let waker = state.waiting.remove(&ticket);
+        // This call may have been woken for an ID, which the next one can have.
+        let leaves_id = !self.is_done && state.stock.left() > 0;
+        let next = if leaves_id { state.calls.keys().next().copied() } else { None };
+        let next = next.and_then(|ticket| state.dequeue(ticket));
         drop(state);
         drop(waker);
+        next.into_iter().for_each(Waker::wake);
     }
 }

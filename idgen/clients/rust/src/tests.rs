@@ -129,3 +129,20 @@ fn with_very_many_clients_a_further_one_keeps_no_connection_open() {
     });
     assert_eq!(result, Poll::Ready(Ok(1)));
 }
+
+#[test]
+fn a_woken_call_that_is_cancelled_leaves_its_id_to_the_next_one() {
+    let (server, builder) = unanswered();
+    let ids = builder.build().unwrap();
+    let (sender, woken) = sync_channel(1);
+    let mut first = Box::pin(ids.next_async());
+    assert!(first.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::new(Task(sender))))).is_pending());
+    let (mut connection, _) = server.accept().unwrap();
+    let result = result_after(&ids, || {
+        let body = r#"{"ranges": [{"start": 1, "end": 2}]}"#;
+        write!(connection, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        woken.recv_timeout(Duration::from_secs(30)).expect("the first call is woken");
+        drop(first);
+    });
+    assert_eq!(result, Poll::Ready(Ok(1)));
+}
