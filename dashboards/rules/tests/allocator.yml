@@ -228,6 +228,22 @@ tests:
           - {labels: '{alertname="StintNamespacePaused",severity="page"}', value: 1}
       - {expr: *firing, eval_time: 23m, exp_samples: []}
 
+  - name: StintExportOld
+    interval: 30s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x9600'}
+      # Never exported for 40 hours. Then the last export is two hours old, and the next one comes 38 hours later.
+      - series: 'stint_raft_exported_timestamp_seconds{job="stint-allocator",instance="a1:9464"}'
+        values: '0x4800 136800x4559 280800x240'
+    promql_expr_test:
+      - {expr: *firing, eval_time: 39h, exp_samples: []}
+      - {expr: *firing, eval_time: 73h, exp_samples: []}
+      - expr: *firing
+        eval_time: 75h
+        exp_samples:
+          - {labels: '{alertname="StintExportOld",severity="ticket"}', value: 1}
+      - {expr: *firing, eval_time: 79h, exp_samples: []}
+
   - name: StintRollbackNoticed
     interval: 15s
     input_series:

@@ -110,6 +110,8 @@ pub(crate) fn is_administrative(command: &Command) -> bool {
         | Command::Pause { .. }
         | Command::Resume { .. }
         | Command::RaiseLimit { .. }
+        | Command::LowerLimit { .. }
+        | Command::SetRetired { .. }
         | Command::ResetTime
         | Command::Import(_)
         | Command::MoveEpoch { .. }

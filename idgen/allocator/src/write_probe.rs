@@ -50,6 +50,7 @@ pub(crate) async fn tested_status(
     status.activity.holders = before.activity.holders;
     let mut tested = now;
     tested.paused = condition.paused;
+    tested.retired = condition.retired;
     tested.shapes = condition.shapes;
     tested.compact = condition.compact;
     tested.commit_error = if has_leader { commit_error } else { None };

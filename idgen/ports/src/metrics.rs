@@ -69,6 +69,8 @@ pub struct ConditionMetrics {
     pub paused: Gauge,
     /// When a witness revealed a rollback, in Unix seconds. It is 0 from a day after that.
     pub rollback_noticed: Gauge,
+    /// When an export of the group was last saved, in Unix seconds. It is 0 before the first one.
+    pub exported: Gauge,
 }
 
 /// A gauge for each member, namespace or pool, which is registered when it is first used.

@@ -14,6 +14,8 @@ mod lanes;
 mod pace;
 #[path = "properties/restores.rs"]
 mod restores;
+#[path = "properties/retirement.rs"]
+mod retirement;
 #[path = "properties/scramble.rs"]
 mod scramble;
 #[path = "properties/workers.rs"]

@@ -12,7 +12,8 @@
 //! The namespace `links` has a buffer from the start. Each of its blocks is recorded in the database before any of its
 //! IDs is issued.
 //!
-//! After a recovery of the allocators or a raised floor, pools are dropped and start again (`drops`).
+//! After a recovery of the allocators or a raised floor, pools are dropped and start again (`drops`). A retired
+//! namespace has no pool, so each request looks it up, and succeeds as soon as it is reinstated.
 
 mod cached_status;
 mod direct;
@@ -174,18 +175,25 @@ impl RaftIds {
     }
 
     /// Drops the pool if `error` says that the allocators lost the namespace in a restore from backup, and returns a
-    /// retryable error instead. The retry then looks the namespace up again, or creates it from its pattern.
-    fn drop_if_lost(&self, namespace: &NamespaceName, pool: &Arc<NamespacePool>, error: IdError) -> IdError {
-        if !matches!(&error, IdError::Refused(refusal) if is_lost(refusal)) {
+    /// retryable error instead. The retry then looks the namespace up again, or creates it from its pattern. A retired
+    /// namespace loses its pool too, but keeps its error.
+    fn drop_if_gone(&self, namespace: &NamespaceName, pool: &Arc<NamespacePool>, error: IdError) -> IdError {
+        if !matches!(&error, IdError::Refused(refusal) if is_gone(refusal)) {
             return error;
         }
         self.drop_pool(namespace, pool);
+        if matches!(error, IdError::Refused(Refusal::Retired(_))) {
+            return error;
+        }
         CoordinationError::Unavailable { source: Box::new(error) }.into()
     }
 
     /// Starts the pool of a namespace that was just looked up, unless it has one. No lock is held during a lookup, so
     /// several first requests can get here, and they must share one pool instead of each reserving blocks.
     fn start_pool(&self, report: NamespaceReport) -> Result<Arc<NamespacePool>, IdError> {
+        if report.retired {
+            return Err(IdError::Refused(Refusal::Retired(report.status.name)));
+        }
         Ok(match self.others.write().entry(report.status.name.clone()) {
             Entry::Occupied(started) => Arc::clone(started.get()),
             Entry::Vacant(place) => Arc::clone(place.insert(Arc::new(NamespacePool::start(report, &self.context)?))),
@@ -193,9 +201,9 @@ impl RaftIds {
     }
 }
 
-/// Whether the refusal says that the allocators no longer have the namespace as this node knows it.
-const fn is_lost(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::UnknownNamespace(_) | Refusal::OtherShape(_))
+/// Whether the refusal says that the allocators no longer have the namespace as this node knows it, or have retired it.
+const fn is_gone(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::UnknownNamespace(_) | Refusal::OtherShape(_) | Refusal::Retired(_))
 }
 
 /// The settings of the built-in namespace `links`. Its IDs number the link keys that the allocators hand out, from 0.
@@ -279,7 +287,7 @@ impl NamespaceSource for RaftIds {
             let drawn = pool.draw(count).await;
             // The answer that has brought the block can also be the first to tell of a recovery.
             if !pool.is_outdated() {
-                let runs = drawn.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+                let runs = drawn.map_err(|error| self.drop_if_gone(namespace, &pool, error))?;
                 pool.count_issued(count);
                 return Ok(runs);
             }
@@ -291,7 +299,7 @@ impl NamespaceSource for RaftIds {
             let pool = self.pool(namespace).await?;
             let drawn = pool.draw_consecutive(count).await;
             if !pool.is_outdated() {
-                let run = drawn.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+                let run = drawn.map_err(|error| self.drop_if_gone(namespace, &pool, error))?;
                 if run.is_some() {
                     pool.count_issued(count);
                 }

@@ -107,8 +107,8 @@ pub(super) enum NoBlock {
 #[derive(Clone, Debug)]
 pub(super) enum Ended {
     Refused(Refusal),
-    /// The allocators lost the namespace in a restore from backup. The pool is closed, and its refill task ends.
-    Lost(Refusal),
+    /// The namespace is retired, or was lost in a restore from backup. The pool is closed, and its refill task ends.
+    Gone(Refusal),
     Exhausted,
     LaneTaken,
 }
@@ -166,7 +166,7 @@ impl From<Ended> for IdError {
     fn from(ended: Ended) -> Self {
         match ended {
             Ended::Refused(Refusal::Exhausted(_)) | Ended::Exhausted => Self::Exhausted,
-            Ended::Refused(refusal) | Ended::Lost(refusal) => Self::Refused(refusal),
+            Ended::Refused(refusal) | Ended::Gone(refusal) => Self::Refused(refusal),
             Ended::LaneTaken => Self::LaneTaken,
         }
     }

@@ -38,7 +38,7 @@ use self::kinds::PatternRow;
 use self::listing::Search;
 use self::picker::Picker;
 use self::requests::{NewQuota, Wanted};
-use self::row::Row;
+use self::row::{Row, Stop};
 use self::visit::{Visit, unless_silent};
 
 const LIST: &str = "/ui/ids";
@@ -49,6 +49,7 @@ pub(super) fn routes() -> Router<Arc<IdApi>> {
         .route("/ui/ids/namespaces", get(show).post(create))
         .route("/ui/ids/namespaces/{name}", get(namespace::show).post(namespace::draw))
         .route("/ui/ids/quota", get(show).post(set_quota))
+        .route("/ui/ids/retirement", get(show).post(namespace::set_retired))
 }
 
 #[derive(Template)]

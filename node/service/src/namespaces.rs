@@ -60,6 +60,8 @@ pub struct ManageNamespaces {
     audit: AuditLog,
     clock: Arc<dyn Clock>,
     writer: SettingWriter,
+    limits: SettingWriter,
+    retirements: SettingWriter,
 }
 
 /// The result of creating a namespace, which may have existed already.
@@ -90,7 +92,8 @@ impl ManageNamespaces {
         audit: AuditLog,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self { issuer, allocator, audit, clock, writer: SettingWriter::default() }
+        let (writer, limits, retirements) = Default::default();
+        Self { issuer, allocator, audit, clock, writer, limits, retirements }
     }
 
     /// Creates a namespace, unless it exists with these settings.
@@ -137,13 +140,24 @@ impl ManageNamespaces {
             None if change.floor.is_some() => self.begin(by, name, change).await?,
             None => return Err(IdError::Refused(Refusal::UnknownNamespace(name.clone())).into()),
         };
-        // Check everything first, because raising `max` or the floor (the next ID to grant) can't be undone.
+        // Check everything first, because a raised floor (the next ID to grant) can't be undone.
         if let Some(shape) = &before.shape {
             change.check_for(shape, before.status.floor, self.clock.unix_ms())?;
         }
-        let (spec, floor) = change.applied_to(before.status.spec)?;
+        let (spec, floor) = change.applied_to(before.status.spec, before.status.floor)?;
         if change.resume && before.paused {
             check_resumption(&spec, floor, before.status.floor)?;
+        }
+        if change.retired == Some(true) {
+            self.set_retired(by, &before, true).await?;
+        }
+        if spec.limit < before.status.spec.limit {
+            let [old, new] =
+                [before.status.spec, spec].map(|it| Setting::Limit { name: name.clone(), limit: it.limit });
+            let lowering = self.limits.set(&*self.allocator, old, new);
+            self.audit
+                .record_for_allocators(by, "namespace.max", format!("`{name}`: {}", spec.limit - 1), lowering)
+                .await?;
         }
         let mut commands = Vec::new();
         if spec.limit > before.status.spec.limit {
@@ -167,11 +181,34 @@ impl ManageNamespaces {
         }
         let spec = NamespaceSpec { limit: spec.limit, ..before.status.spec };
         let spec = self.update_and_record(by, name, spec, change).await?;
+        // This comes last, so that no ID is issued below a floor of the same change.
+        if change.retired == Some(false) {
+            self.set_retired(by, &before, false).await?;
+        }
         // A node may already have reserved the next block, so the namespace isn't read again.
         let mut after = before;
         after.status = NamespaceStatus { spec, floor: after.status.floor.max(floor.unwrap_or(0)), ..after.status };
         after.paused &= !change.resume;
+        after.retired = change.retired.unwrap_or(after.retired);
         Ok(after)
+    }
+
+    async fn set_retired(
+        &self,
+        by: &Permit<Administer>,
+        before: &NamespaceReport,
+        retired: bool,
+    ) -> Result<(), IdError> {
+        if before.retired == retired {
+            return Ok(());
+        }
+        let name = &before.status.name;
+        let [old, new] = [before.retired, retired].map(|retired| Setting::Retirement { name: name.clone(), retired });
+        let action = if retired { "namespace.retire" } else { "namespace.reinstate" };
+        let writing = self.retirements.set(&*self.allocator, old, new);
+        self.audit.record_for_allocators(by, action, format!("`{name}`"), writing).await?;
+        self.issuer.drop_below(name, u64::MAX);
+        Ok(())
     }
 
     /// Creates a namespace with the settings of its pattern, if `change` is valid for them.
@@ -183,7 +220,7 @@ impl ManageNamespaces {
     ) -> Result<NamespaceReport, NamespaceError> {
         let unknown = || IdError::Refused(Refusal::UnknownNamespace(name.clone()));
         let pattern = self.allocator.pattern_of(name).await?.ok_or_else(unknown)?;
-        let (spec, floor) = change.applied_to(pattern.spec)?;
+        let (spec, floor) = change.applied_to(pattern.spec, pattern.floor)?;
         if change.resume && pattern.paused {
             check_resumption(&spec, floor, pattern.floor)?;
         }
@@ -273,7 +310,7 @@ impl ManageNamespaces {
     }
 
     /// What is left at `now_ms` (Unix milliseconds) of each namespace that `sender` may use. Paused and nearly used-up
-    /// namespaces come first, and the rest are sorted by how soon they run out.
+    /// namespaces come first, retired ones last, and the rest are sorted by how soon they run out.
     pub async fn remaining_ids(&self, sender: &Identity, now_ms: u64) -> Result<Vec<RemainingIds>, NamespaceError> {
         let (status, condition) = self.allocator.status_and_condition().await?;
         let is_current = status.is_from_leader();
@@ -285,7 +322,8 @@ impl ManageNamespaces {
         let mut namespaces: Vec<_> =
             status.namespaces.into_iter().filter(|it| sender.may_use(it.name.as_str())).map(remaining_of).collect();
         // The sort is stable, so ties stay sorted by name.
-        namespaces.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
+        namespaces
+            .sort_by_key(|it| (it.is_retired, !it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
         Ok(namespaces)
     }
 }

@@ -90,7 +90,8 @@ impl ManagePatterns {
         let floors = self.own_floors(&pattern, &change).await?;
         let PatternChange { max_namespaces, floor, complete, .. } = change;
         let resume = change.resume && (floor.is_some() || floors.is_empty() && !complete);
-        let (_, counter) = NamespaceChange { floor, resume, ..NamespaceChange::default() }.applied_to(pattern.spec)?;
+        let (_, counter) =
+            NamespaceChange { floor, resume, ..NamespaceChange::default() }.applied_to(pattern.spec, pattern.floor)?;
         let command = |action| submit(&*self.allocator, Command::Pattern { prefix: prefix.clone(), action });
         // Apply `max_namespaces` first, because raising the floor (the ID at which namespaces begin) can't be undone.
         if let Some(most) = max_namespaces {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{NamespaceName, Refusal};
 use stint_model::ports::id_source::{IdError, NamespaceSource};
 
 use super::health::{Component, Condition};
@@ -34,7 +34,7 @@ impl WarmUp {
             let (mut missing, mut cold) = (Vec::new(), Vec::new());
             for name in std::mem::take(&mut waiting) {
                 match ids.warm_up(&name).await {
-                    Ok(true) => continue,
+                    Ok(true) | Err(IdError::Refused(Refusal::Retired(_))) => continue,
                     Err(IdError::Refused(refusal)) => {
                         missing.push(format!("{refusal}; create it, or correct ids.warm"));
                     }

@@ -6,6 +6,7 @@ mod page;
 mod patterns;
 mod periodic;
 mod restores;
+mod retirement;
 mod scrambled;
 mod seeds;
 

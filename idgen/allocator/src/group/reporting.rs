@@ -47,7 +47,9 @@ impl Group {
                 for namespace in state.namespaces_after(after.take()).take(NAMESPACES_AT_ONCE) {
                     let label = state.prefix_of(namespace.name).unwrap_or(namespace.name);
                     let used = highest.entry(label.clone()).or_insert(0.0);
-                    *used = state.used_ratio(&namespace).max(*used);
+                    if !state.is_retired(namespace.name) {
+                        *used = state.used_ratio(&namespace).max(*used);
+                    }
                     last = Some(namespace.name);
                 }
                 last.cloned()
@@ -81,7 +83,8 @@ impl Group {
             let now_ms = self.now_ms();
             let now_paused: BTreeSet<_> = self.state.read(|replica| {
                 let state = &replica.state;
-                state.paused().iter().filter(|name| self.is_paused(state, name, now_ms)).cloned().collect()
+                let in_use = state.paused().iter().filter(|name| !state.is_retired(name));
+                in_use.filter(|name| self.is_paused(state, name, now_ms)).cloned().collect()
             });
             let offset_ms = condition.clock_offsets_ms.get(&self.identity.node_id);
             metrics.clock_offset.set(offset_ms.map_or(f64::NAN, |ms| *ms as f64 / 1e3));
@@ -89,6 +92,7 @@ impl Group {
             metrics.paused.set(now_paused.len() as f64);
             let noticed_ms = self.state.read(|replica| replica.state.noticed_rollback(now_ms).map(|it| it.at_ms));
             metrics.rollback_noticed.set((noticed_ms.unwrap_or(0) / 1_000) as f64);
+            metrics.exported.set((self.state.read(|replica| replica.state.exported_at_ms()) / 1_000) as f64);
             if let Some(namespace) = now_paused.difference(&logged).next() {
                 let paused = now_paused.len();
                 tracing::warn!(

@@ -26,6 +26,12 @@ pub struct Condition {
     pub cannot_call_leader: BTreeSet<u64>,
     /// The namespaces that grant no IDs until an operator says at which ID they can safely continue.
     pub paused: BTreeSet<NamespaceName>,
+    /// The namespaces that an operator has retired.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub retired: BTreeSet<NamespaceName>,
+    /// When an export of the group was last saved, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exported_at_ms: Option<u64>,
     /// For each running member, the free space on the disk with its data.
     #[serde(default)]
     pub free_bytes: BTreeMap<u64, u64>,
@@ -106,7 +112,9 @@ impl Condition {
         self.compact_patterns.clone_from(state.compact_patterns());
         self.noticed_rollback = state.noticed_rollback(now_ms).cloned();
         self.predecessor = state.predecessor().map(|cluster_id| format!("{cluster_id:032x}"));
+        self.exported_at_ms = Some(state.exported_at_ms()).filter(|ms| *ms > 0);
         for NamespaceStatus { name, .. } in namespaces {
+            self.retired.extend(state.is_retired(name).then(|| name.clone()));
             self.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
             self.compact.extend(state.is_compact(name).then(|| name.clone()));
             self.paused.extend(state.is_paused(name).then(|| name.clone()));
@@ -118,6 +126,7 @@ impl Condition {
     pub fn report(&self, status: NamespaceStatus) -> NamespaceReport {
         NamespaceReport {
             paused: self.paused.contains(&status.name),
+            retired: self.retired.contains(&status.name),
             shape: self.shapes.get(&status.name).cloned(),
             key: None,
             window: None,
@@ -125,6 +134,11 @@ impl Condition {
             pattern: self.pattern_of(&status.name).map(|pattern| pattern.prefix.clone()),
             status,
         }
+    }
+
+    /// The paused namespaces that somebody is waiting for, because they aren't retired.
+    pub fn paused_in_use(&self) -> impl Iterator<Item = &NamespaceName> {
+        self.paused.difference(&self.retired)
     }
 
     /// The pattern, such as `tickets.*`, that matches this name.
@@ -141,6 +155,9 @@ pub struct NamespaceReport {
     pub status: NamespaceStatus,
     /// Whether the namespace grants no IDs until an operator says at which ID it can safely continue.
     pub paused: bool,
+    /// Whether an operator has retired the namespace, so that it grants no IDs.
+    #[serde(default)]
+    pub retired: bool,
     /// What the namespace's IDs look like. `None` if they are plain counters.
     #[serde(default)]
     pub shape: Option<Shape>,
@@ -164,6 +181,7 @@ impl NamespaceReport {
         Some(Self {
             status: NamespaceStatus::of(state, &state.namespace(name)?),
             paused: state.is_paused(name),
+            retired: state.is_retired(name),
             shape: state.shape(name).cloned(),
             key: state.scramble_key(name),
             window: None,

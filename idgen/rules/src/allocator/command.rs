@@ -20,10 +20,10 @@ pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-pub const ENTRY_VERSION: u8 = 11;
+pub const ENTRY_VERSION: u8 = 12;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 10;
+const COMMAND_VERSION: u8 = 11;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -291,6 +291,22 @@ pub enum Command {
         /// The identity of the exported group.
         cluster_id: u128,
     },
+    /// Takes IDs away from the end of a namespace, but none that is granted or skipped. A higher limit changes nothing.
+    LowerLimit {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// One past the namespace's new last ID.
+        limit: u64,
+    },
+    /// Retires a namespace, so that it grants nothing and nodes drop its blocks, or reinstates it.
+    SetRetired {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// Whether it is retired from now on.
+        retired: bool,
+    },
+    /// Records that an export of the group was just saved.
+    NoteExport,
 }
 
 /// Somebody who has seen a log entry that is lost.
@@ -341,32 +357,36 @@ impl Command {
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
+            Self::LowerLimit { .. }
+            | Self::SetRetired { .. }
+            | Self::NoteExport
+            | Self::Import(ImportStep { part: Part::Retired(_), .. }) => 0,
             Self::RevokeBelow { .. }
             | Self::RecoverFrom { .. }
             | Self::ImportFrom { .. }
-            | Self::Pool { action: PoolAction::Resume, .. } => 0,
+            | Self::Pool { action: PoolAction::Resume, .. } => 1,
             Self::TakeCompact { .. }
             | Self::Create { creation: Creation::CompactCounter { .. } | Creation::CompactPattern { .. }, .. }
-            | Self::Import(ImportStep { part: Part::WithCompact(_), .. }) => 1,
-            Self::Create { .. } => 2,
+            | Self::Import(ImportStep { part: Part::WithCompact(_), .. }) => 2,
+            Self::Create { .. } => 3,
             Self::CreateShapedNamespace { .. }
             | Self::GrantScrambled { .. }
             | Self::TakeScrambled { .. }
             | Self::TakeInPeriod { .. }
             | Self::Pattern { .. }
             | Self::BeginNamespace { .. }
-            | Self::Import(ImportStep { part: Part::More(_), .. }) => 3,
+            | Self::Import(ImportStep { part: Part::More(_), .. }) => 4,
             Self::Recover(_)
             | Self::Pause { .. }
             | Self::Resume { .. }
             | Self::RaiseLimit { .. }
             | Self::ResetTime
-            | Self::Import(_) => 4,
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 5,
-            Self::Restore | Self::Repair => 6,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 7,
-            Self::SkipAhead { .. } => 8,
-            _ => 9,
+            | Self::Import(_) => 5,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 6,
+            Self::Restore | Self::Repair => 7,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 8,
+            Self::SkipAhead { .. } => 9,
+            _ => 10,
         }
     }
 

@@ -44,6 +44,8 @@ pub(super) enum More {
     Compact { namespace: ExportedNamespace },
     /// A pattern such as `tickets.*` that creates compact namespaces, which never skip IDs.
     CompactPattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
+    /// Says that a namespace is retired. These come last, and are imported as [`Part::Retired`].
+    Retired { name: NamespaceName },
 }
 
 /// Deserializes the optional last field `more`. Binary formats have no field names, so there an error before the start
@@ -121,6 +123,8 @@ pub(super) enum Part {
     More(Vec<More>),
     /// Like [`Part::More`], but includes compact (never skipping) namespaces, which need a newer log format.
     WithCompact(Vec<More>),
+    /// The names of retired namespaces. They arrive before the namespaces, which can grant IDs as soon as they exist.
+    Retired(Vec<NamespaceName>),
 }
 
 impl Part {
@@ -132,7 +136,7 @@ impl Part {
         match self {
             Self::Namespaces(namespaces) => namespaces.iter().collect(),
             Self::More(more) | Self::WithCompact(more) => more.iter().filter_map(More::namespace).collect(),
-            Self::Begin(_) | Self::Pool(_) | Self::End => Vec::new(),
+            Self::Begin(_) | Self::Retired(_) | Self::Pool(_) | Self::End => Vec::new(),
         }
     }
 }
@@ -145,7 +149,7 @@ impl More {
     const fn namespace(&self) -> Option<&ExportedNamespace> {
         match self {
             Self::Shaped { namespace, .. } | Self::Compact { namespace } => Some(namespace),
-            Self::Pattern { .. } | Self::CompactPattern { .. } => None,
+            Self::Pattern { .. } | Self::CompactPattern { .. } | Self::Retired { .. } => None,
         }
     }
 }
@@ -163,7 +167,7 @@ impl Export {
             More::Pattern { template, .. } | More::CompactPattern { template, .. } => {
                 Some((format!("{}*", template.name), template.floor))
             }
-            More::Shaped { .. } | More::Compact { .. } => None,
+            More::Shaped { .. } | More::Compact { .. } | More::Retired { .. } => None,
         });
         namespaces.chain(patterns).collect()
     }
@@ -192,11 +196,20 @@ impl Export {
         self.more.iter().any(More::is_compact)
     }
 
+    /// The names of the retired namespaces.
+    pub fn retired(&self) -> Vec<NamespaceName> {
+        let names =
+            self.more.iter().filter_map(|more| if let More::Retired { name } = more { Some(name) } else { None });
+        names.cloned().collect()
+    }
+
     /// The commands that import this export, in order. After an interruption, send all of them again.
     pub fn import_commands(&self) -> Vec<Command> {
         let mut parts = vec![Part::Begin(self.group.clone())];
+        parts.extend(self.retired().chunks(NAMESPACES_PER_COMMAND).map(|names| Part::Retired(names.to_vec())));
         parts.extend(self.namespaces.chunks(NAMESPACES_PER_COMMAND).map(|some| Part::Namespaces(some.to_vec())));
-        parts.extend(self.more.chunks(MORE_PER_COMMAND).map(Part::of));
+        let more: Vec<_> = self.more.iter().filter(|more| !matches!(more, More::Retired { .. })).cloned().collect();
+        parts.extend(more.chunks(MORE_PER_COMMAND).map(Part::of));
         parts.extend(self.pools.iter().cloned().map(Part::Pool));
         parts.push(Part::End);
         parts.into_iter().map(|part| Command::Import(ImportStep { time_ms: self.time_ms(), part })).collect()

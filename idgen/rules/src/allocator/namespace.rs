@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The settings of a namespace. Only its quota and its block size can be changed later, and its limit can rise.
+/// The settings of a namespace. Only its quota, its block size and its limit can be changed later.
 ///
 /// Grants are ranges of counters, which start at `start` and have no gaps. Counter `c` is converted to the ID `start +
 /// offset + (c - start)·stride`. With a stride of 1 and no offset, counters and IDs are equal. If separate clusters
@@ -54,6 +54,11 @@ impl NamespaceSpec {
     pub fn counter_from(&self, id: u64) -> Option<u64> {
         let above = id.saturating_sub(self.start).saturating_sub(self.offset);
         Some(self.start + above.div_ceil(self.stride.max(1))).filter(|counter| *counter < self.counter_limit())
+    }
+
+    /// The lowest value to which the last ID can be set, if the next counter is `floor`.
+    pub fn lowest_max(&self, floor: u64) -> u64 {
+        self.id(floor).unwrap_or_else(|| self.limit.saturating_sub(1))
     }
 
     /// How much is used, from 0 to 1, if the next counter is `floor` and `granted` IDs were granted: the share of the

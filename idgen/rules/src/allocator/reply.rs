@@ -137,6 +137,8 @@ pub enum Reply {
         /// Whether this command created the pattern.
         created: bool,
     },
+    /// The time of the export was recorded.
+    ExportNoted,
 }
 
 /// Why a command was refused. A refusal uses no IDs. The allocator can remember it as the reply to a request number.
@@ -359,6 +361,15 @@ pub enum Refusal {
         /// When the wait ends, in Unix milliseconds.
         until_ms: u64,
     },
+    /// The new limit would leave the namespace no ID to grant.
+    #[error("lower IDs may have been issued already; use a `max` of at least {lowest_max}")]
+    LimitTooLow {
+        /// The lowest value that the namespace's last ID can have.
+        lowest_max: u64,
+    },
+    /// An operator has retired the namespace.
+    #[error("the namespace `{0}` is retired")]
+    Retired(NamespaceName),
 }
 
 impl Reply {

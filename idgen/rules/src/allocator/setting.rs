@@ -32,6 +32,20 @@ pub enum Setting {
         /// The pool's worker IDs.
         workers: WorkerRange,
     },
+    /// What [`Command::LowerLimit`] writes. [`Command::RaiseLimit`] counts as a write too.
+    Limit {
+        /// The namespace.
+        name: NamespaceName,
+        /// One past the namespace's last ID.
+        limit: u64,
+    },
+    /// What [`Command::SetRetired`] writes.
+    Retirement {
+        /// The namespace.
+        name: NamespaceName,
+        /// Whether the namespace is retired.
+        retired: bool,
+    },
 }
 
 impl Setting {
@@ -52,13 +66,21 @@ impl Setting {
             Command::Pool { ref name, action: PoolAction::Resize(workers) } => {
                 Self::Pool { name: name.clone(), workers }
             }
+            Command::LowerLimit { ref namespace, limit } | Command::RaiseLimit { ref namespace, limit } => {
+                Self::Limit { name: namespace.clone(), limit }
+            }
+            Command::SetRetired { ref namespace, retired } => Self::Retirement { name: namespace.clone(), retired },
             _ => return None,
         })
     }
 
     /// The name of the namespace or the pool, or the prefix of the pattern.
     pub const fn name(&self) -> &NamespaceName {
-        let (Self::Namespace { name, .. } | Self::Pattern { prefix: name, .. } | Self::Pool { name, .. }) = self;
+        let (Self::Namespace { name, .. }
+        | Self::Pattern { prefix: name, .. }
+        | Self::Pool { name, .. }
+        | Self::Limit { name, .. }
+        | Self::Retirement { name, .. }) = self;
         name
     }
 
@@ -74,6 +96,10 @@ impl Setting {
                 let (name, workers, _) = state.all_pools().find(|(pool, ..)| pool == name)?;
                 Self::Pool { name, workers }
             }
+            Self::Limit { name, .. } => Self::Limit { name: name.clone(), limit: state.namespace(name)?.spec.limit },
+            Self::Retirement { name, .. } => {
+                Self::Retirement { name: state.namespace(name)?.name.clone(), retired: state.is_retired(name) }
+            }
         })
     }
 }
@@ -86,6 +112,8 @@ impl From<Setting> for Command {
                 Self::Pattern { prefix, action: PatternAction::SetMaxNamespaces(max_namespaces) }
             }
             Setting::Pool { name, workers } => Self::Pool { name, action: PoolAction::Resize(workers) },
+            Setting::Limit { name, limit } => Self::LowerLimit { namespace: name, limit },
+            Setting::Retirement { name, retired } => Self::SetRetired { namespace: name, retired },
         }
     }
 }

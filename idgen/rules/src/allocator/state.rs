@@ -27,6 +27,7 @@ mod patterns;
 mod pools;
 mod records;
 mod recovery;
+mod retirement;
 mod shapes;
 mod skips;
 mod snapshot;
@@ -119,6 +120,12 @@ pub struct State {
     /// What nodes and operators must learn. Encoded separately, in snapshots of version 9 and later.
     #[serde(skip)]
     notices: Notices,
+    /// The namespaces that an operator has retired. Encoded separately, in snapshots of version 10 and later.
+    #[serde(skip)]
+    retired: BTreeSet<NamespaceName>,
+    /// When an export was last saved, or 0. Encoded separately, in snapshots of version 10 and later.
+    #[serde(skip)]
+    exported_at_ms: u64,
 }
 
 /// The current state of a namespace.
@@ -174,6 +181,9 @@ impl State {
             Command::Pause { namespace } => self.pause(namespace),
             Command::Resume { namespace, floor } => self.resume(namespace, *floor),
             Command::RaiseLimit { namespace, limit } => self.raise_limit(namespace, *limit),
+            Command::LowerLimit { namespace, limit } => self.lower_limit(namespace, *limit),
+            Command::SetRetired { namespace, retired } => self.set_retired(namespace, *retired),
+            Command::NoteExport => Ok(self.note_export()),
             Command::ResetTime => Ok(self.reset_time(entry.at_ms)),
             Command::Import(step) => self.import(step),
             Command::CreateShapedNamespace { name, shape, key, quota, max_block } => {

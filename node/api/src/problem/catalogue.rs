@@ -101,6 +101,8 @@ problems! {
     IdsExhausted: "ids-exhausted", CONFLICT, "No IDs are left";
     /// The namespace waits for an operator after a restore.
     NamespacePaused: "namespace-paused", CONFLICT, "The namespace is paused";
+    /// An admin has retired the namespace. It issues no IDs unless it is reinstated.
+    NamespaceRetired: "namespace-retired", CONFLICT, "The namespace is retired";
     /// The current day, month or year has too few numbers left. The next one starts again at 1.
     PeriodFull: "period-full", CONFLICT, "The period has too few numbers left";
     /// A wrong clock has made the namespace issue numbers of a later period. It issues no more until that period.

@@ -82,6 +82,8 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
         Refusal::UnknownPattern(_) => with(ProblemKind::PatternNotFound, "GET /api/v1/patterns lists those that exist"),
         Refusal::PatternDiffers(_) => with(ProblemKind::PatternDiffers, "GET /api/v1/patterns shows them"),
         Refusal::PatternsOverlap(_) => with(ProblemKind::PatternDiffers, "use another prefix"),
+        Refusal::Retired(_) => with(ProblemKind::NamespaceRetired, "it issues no IDs unless an admin reinstates it"),
+        Refusal::LimitTooLow { .. } => Problem::field(ProblemKind::InvalidField, "max", refusal.to_string()),
         Refusal::PatternFull { .. } => with(ProblemKind::PatternFull, "an admin can raise its `max_namespaces`"),
         Refusal::TooManyPatterns(_) => with(ProblemKind::TooManyNamespaces, "use an existing one"),
         Refusal::NoRoomForPattern { .. } => {

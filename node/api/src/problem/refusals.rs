@@ -120,7 +120,8 @@ impl Refusals {
     /// Logs the problem if it keeps a service from working, unless it repeats an earlier one.
     pub(crate) fn note(&self, refused: &Refused<'_>, problem: &Problem) {
         use ProblemKind::{
-            Forbidden, IdsExhausted, NamespacePaused, PatternFull, PeriodFull, PeriodIsPast, QuotaReached,
+            Forbidden, IdsExhausted, NamespacePaused, NamespaceRetired, PatternFull, PeriodFull, PeriodIsPast,
+            QuotaReached,
         };
         let (kind, namespace) = (problem.kind(), problem.namespace.as_deref());
         let sender = match refused.key {
@@ -130,7 +131,7 @@ impl Refusals {
             _ => return,
         };
         match (kind, namespace) {
-            (QuotaReached | IdsExhausted | NamespacePaused | PeriodFull | PeriodIsPast, _)
+            (QuotaReached | IdsExhausted | NamespacePaused | NamespaceRetired | PeriodFull | PeriodIsPast, _)
             | (Forbidden | PatternFull, None) => {
                 self.first(refused, kind, sender, namespace.map(ToString::to_string)).inspect(log_first);
             }

@@ -7,7 +7,7 @@ use stint_idgen::allocator::NamespaceName;
 use super::client::ClientArgs;
 
 const CREATE_EXAMPLES: &str = "\
-A namespace can't be deleted, and its kind, digits, start, stride and order can't be changed. Examples:
+A namespace can only be retired, not deleted, and its kind, digits, start, stride and order can't be changed. Examples:
   stint namespaces create orders
   stint namespaces create invoices --start 1005000001 --ordered
   stint namespaces create users --stride 8 --remainder 1 --int53
@@ -20,9 +20,10 @@ Without IDs, it reads one from each line of the standard input, as psql or a CSV
   psql -c 'SELECT id FROM bookings' | stint namespaces counters bookings --only-floor";
 
 const SET_EXAMPLES: &str = "\
-Nodes and clients still issue the IDs that they have reserved. Examples:
+Clients still issue the IDs that they have reserved. Examples:
   stint namespaces set orders --quota 1000000
   stint namespaces set orders --no-quota --floor 9000001
+  stint namespaces set orders --max 2147483647
   stint namespaces set tickets --resume --floor 250001
   stint namespaces set invoice.7 --floor 501    also creates it, if a pattern such as `invoice.*` matches
 The floor of a scrambled namespace is a counter, not an ID: `stint namespaces counters --only-floor` finds it.";
@@ -42,9 +43,13 @@ pub enum NamespacesCommand {
     List(ListNamespacesArgs),
     /// Show the settings of a namespace, and how its IDs were used
     Show(NamespaceArgs),
-    /// Change the quota or the block size of a namespace, raise its max or its floor, or end its pause
+    /// Change the quota, the max or the block size of a namespace, raise its floor, or end its pause
     #[command(after_help = SET_EXAMPLES)]
     Set(SetNamespaceArgs),
+    /// Stop a namespace from issuing IDs and raising alerts; it keeps its name and its floor
+    Retire(NamespaceArgs),
+    /// Let a retired namespace issue IDs again
+    Reinstate(NamespaceArgs),
     /// Turn scrambled IDs back into their counters, and find the floor to resume with after a restore
     #[command(after_help = COUNTERS_EXAMPLES)]
     Counters(CountersArgs),
@@ -173,7 +178,7 @@ pub struct SetNamespaceArgs {
     /// End the pause after a restore; first restart the clients, then name a floor above all that was issued
     #[arg(long, requires = "floor")]
     pub resume: bool,
-    /// The new highest ID; it can only rise
+    /// The new highest ID; it can't be below the floor
     #[arg(long, value_name = "ID")]
     pub max: Option<u64>,
     /// The most IDs that a node reserves at once
@@ -203,7 +208,7 @@ impl NamespacesCommand {
         match self {
             Self::Create(args) => &args.namespace.client,
             Self::List(args) => &args.client,
-            Self::Show(args) => &args.client,
+            Self::Show(args) | Self::Retire(args) | Self::Reinstate(args) => &args.client,
             Self::Set(args) => &args.namespace.client,
             Self::Counters(args) => &args.client,
         }

@@ -13,6 +13,7 @@ use super::{Connection, Console, counters, floors, pattern_list};
 use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs, SettingsArgs};
 
 const PATH: &str = "/api/v1/namespaces";
+const STAYS_PAUSED: &str = "the namespace stays paused: see \"Resume a namespace\" in docs/running/backup.md";
 /// The fields of requests that have a flag of the same name.
 const FLAGS: [&str; 19] = [
     "compact",
@@ -36,8 +37,8 @@ const FLAGS: [&str; 19] = [
     "max_namespaces",
 ];
 /// The fields that `show` prints last, so that the first lines are the same in every release.
-const LATER_FIELDS: [&str; 9] =
-    ["remainder", "max_block", "paused", "kind", "digits", "period", "time_zone", "pattern", "compact"];
+const LATER_FIELDS: [&str; 10] =
+    ["remainder", "max_block", "paused", "kind", "digits", "period", "time_zone", "pattern", "compact", "retired"];
 /// The fields that say nothing about a periodic namespace.
 const NOT_FOR_PERIODIC: [&str; 6] = ["start", "max", "max_block", "stride", "offset", "remainder"];
 
@@ -66,6 +67,8 @@ pub(super) async fn run(
             print(&namespace, args, console)
         }
         NamespacesCommand::Set(args) => set(args, &client, console).await,
+        NamespacesCommand::Retire(args) => set_retired(args, true, &client, console).await,
+        NamespacesCommand::Reinstate(args) => set_retired(args, false, &client, console).await,
         NamespacesCommand::Counters(args) => counters::run(args, &client, console).await,
     }
 }
@@ -93,7 +96,9 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
     }
     // The namespace exists now, so the command succeeds even if this request fails.
     let shown = client.json::<Record>(&Call::get(format!("{PATH}/{name}"))).await;
-    if shown.is_ok_and(|shown| shown.get("paused") == Some(&Value::Bool(true))) {
+    if shown.as_ref().is_ok_and(|shown| shown.get("retired") == Some(&Value::Bool(true))) {
+        console.note(format_args!("note: it is retired, and issues no IDs until `stint namespaces reinstate {name}`"));
+    } else if shown.as_ref().is_ok_and(is_paused) {
         console.note(format_args!(
             "note: it is paused, because it may have issued IDs before a restore. If it never did, run `stint \
              namespaces set {name} --resume --floor N` with the floor from `stint namespaces show {name}`. \
@@ -186,9 +191,34 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
         }
     }
     if is_paused {
-        console.note("the namespace stays paused: see \"Resume a namespace\" in docs/running/backup.md");
+        console.note(STAYS_PAUSED);
+    }
+    if args.max.is_some() {
+        console.note("note: back up the allocators now; an earlier backup brings the earlier max back");
     }
     print(&namespace, &args.namespace, console)
+}
+
+async fn set_retired(
+    args: &NamespaceArgs,
+    retired: bool,
+    client: &ApiClient,
+    console: &mut Console<'_>,
+) -> anyhow::Result<()> {
+    let name = &args.name;
+    let namespace: Record = client.json(&Call::patch(format!("{PATH}/{name}"), &json!({ "retired": retired }))).await?;
+    if retired {
+        console.note(format_args!(
+            "retired the namespace `{name}`; nodes drop its IDs within two seconds, but clients keep theirs until you \
+             restart them"
+        ));
+    } else {
+        console.note(format_args!("reinstated the namespace `{name}`"));
+        if is_paused(&namespace) {
+            console.note(STAYS_PAUSED);
+        }
+    }
+    if args.json { console.print(namespace) } else { Ok(()) }
 }
 
 fn is_paused(namespace: &Record) -> bool {
@@ -218,8 +248,9 @@ fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) ->
 fn table(namespaces: &[Record]) -> Table {
     let numbers = ["START", "MAX", "STRIDE", "OFFSET", "QUOTA", "FLOOR", "LEFT", "REMAINDER"];
     let [start, max, stride, offset, quota, floor, left, remainder] = numbers.map(|name| (name, Align::Right));
-    let [name, ordered, paused, kind] = ["NAME", "ORDERED", "PAUSED", "KIND"].map(|name| (name, Align::Left));
-    let columns = [name, ordered, start, max, stride, offset, quota, floor, left, remainder, paused, kind];
+    let [name, ordered, paused, kind, retired] =
+        ["NAME", "ORDERED", "PAUSED", "KIND", "RETIRED"].map(|name| (name, Align::Left));
+    let columns = [name, ordered, start, max, stride, offset, quota, floor, left, remainder, paused, kind, retired];
     let mut table = Table::new(columns);
     for namespace in namespaces {
         table.row(&columns.map(|(heading, _)| text(namespace, &heading.to_lowercase())));

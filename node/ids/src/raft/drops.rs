@@ -6,7 +6,7 @@
 //! small, as the allocators' rate limit then demands.
 //!
 //! An operator's new floor drops the pool of that namespace, if it has lower IDs. The node that answers the operator
-//! does that at once. The others learn of the floor in the background.
+//! does that at once. The others learn of the floor in the background. A retired namespace has a floor above all IDs.
 //!
 //! **Invariant: once a node has heard of a recovery, it issues no ID of a block that it requested before.**
 

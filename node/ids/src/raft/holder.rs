@@ -15,7 +15,7 @@ use stint_model::ports::entropy::random_128;
 use tokio::time::timeout;
 
 use super::cached_status::CachedStatus;
-use super::{Context, is_lost};
+use super::{Context, is_gone};
 use crate::supply::{BlockSource, Ended, NoBlock};
 
 /// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
@@ -82,8 +82,8 @@ impl Holder {
         let grant = match allocator.submit(command).await? {
             Reply::Granted(grant) => grant,
             Reply::Wait { ms } => return Err(NoBlock::Throttled(Duration::from_millis(ms))),
-            Reply::Refused(refusal) if is_lost(&refusal) && !self.namespace.is_links() => {
-                return Err(NoBlock::Ended(Ended::Lost(refusal)));
+            Reply::Refused(refusal) if is_gone(&refusal) && !self.namespace.is_links() => {
+                return Err(NoBlock::Ended(Ended::Gone(refusal)));
             }
             Reply::Refused(refusal) => return Err(NoBlock::Ended(Ended::Refused(refusal))),
             reply => unreachable!("unexpected reply to a request for a block: {reply:?}"),

@@ -143,5 +143,5 @@ fn share(answer: Result<Reply, CoordinationError>, counts: &[u64]) -> Vec<Outcom
 
 /// Whether a request for fewer IDs might have succeeded.
 const fn may_depend_on_count(refusal: &Refusal) -> bool {
-    !matches!(refusal, Refusal::OtherPeriod { .. } | Refusal::Paused(_))
+    !matches!(refusal, Refusal::OtherPeriod { .. } | Refusal::Paused(_) | Refusal::Retired(_))
 }

@@ -31,7 +31,7 @@ impl RaftIds {
         }
         let found = self.context.find_current(name).await?;
         let (spec, floor, is_paused) = match found {
-            Found::Namespace(ref report) if takes_seed(report) => {
+            Found::Namespace(ref report) if takes_seed(report) && !report.retired => {
                 (report.status.spec, report.status.floor, report.paused)
             }
             Found::Namespace(report) => return self.start_pool(*report).map(drop),

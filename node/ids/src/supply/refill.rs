@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use stint_idgen::allocator::Refusal;
 use stint_idgen::{BlockUse, Demand, Filler, IdRange, InstallError};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
@@ -84,7 +85,7 @@ impl Refill {
     /// - **Refused earlier** (only `refused` is set). It asks again only when a draw wakes it. A block is still due, so
     ///   a timer would add an entry to the Raft log every second even without any client.
     /// - **Ended** (`ended` is permanent). It never asks again, but the reserved IDs can still be drawn.
-    /// - **Lost** ([`Ended::Lost`]). It ends as if the node had stopped, and gives up the reserved IDs.
+    /// - **Gone** ([`Ended::Gone`]). It ends as if the node had stopped, and gives up the reserved IDs.
     pub(super) async fn run(mut self) {
         let buffer = Arc::clone(&self.buffer);
         // Whether the last request for a block was refused.
@@ -98,7 +99,7 @@ impl Refill {
             let may_ask = asked || !refused;
             if self.wants_block() && buffer.arrivals.borrow().ended.is_none() && may_ask {
                 let filled = self.fill(refused).await;
-                if matches!(buffer.arrivals.borrow().ended, Some(Ended::Lost(_))) {
+                if matches!(buffer.arrivals.borrow().ended, Some(Ended::Gone(_))) {
                     break;
                 }
                 if !filled && !refused {
@@ -141,6 +142,10 @@ impl Refill {
         // Close the pool before reading how far its blocks were used. Otherwise a late draw could issue an ID that the
         // report calls unused.
         buffer.pool.close();
+        if buffer.is_abandoned() || !self.stop.is_cancelled() {
+            // Otherwise, the last values would keep an alert firing.
+            buffer.metrics.forget_headroom(&buffer.namespace);
+        }
         self.done.extend(self.filler.take_finished());
         self.done.extend(self.filler.in_use());
         self.source.report_uses(buffer.leftovers.give_up(self.done)).await;
@@ -201,7 +206,7 @@ impl Refill {
                     return true;
                 }
                 Err(NoBlock::Ended(ended)) => {
-                    if !ended.is_temporary() {
+                    if !ended.is_temporary() && !matches!(ended, Ended::Gone(Refusal::Retired(_))) {
                         self.log_end(&ended);
                     }
                     buffer.note_answer(true);

@@ -14,6 +14,7 @@ pub(super) struct Facts {
     /// What the IDs are like.
     pub(super) about: &'static str,
     pub(super) is_paused: bool,
+    pub(super) is_retired: bool,
     pub(super) is_used_up: bool,
     /// If only the current period is used up: when the next one begins.
     pub(super) restart: Option<&'static str>,
@@ -38,13 +39,14 @@ impl Facts {
             _ if !is_current => "Without a leader, it is unknown how far the IDs have got.".to_owned(),
             (true, _) if status.totals.granted == 0 => format!("No ID was issued yet. They begin at {floor} or above."),
             (true, _) => format!("All IDs so far are below {}.", in_window.map_or(floor, number)),
-            (false, _) if rest.left == 0 => "Nodes get no more blocks.".to_owned(),
+            (false, _) if rest.left == 0 || namespace.retired => "Nodes get no more blocks.".to_owned(),
             (false, true) => format!("New blocks begin at the counter {floor}."),
             (false, false) => format!("New blocks begin at {floor}."),
         };
         Self {
             about: about(namespace),
             is_paused: namespace.paused,
+            is_retired: namespace.retired,
             is_used_up: rest.left == 0,
             restart: namespace.shape.as_ref().filter(|_| status.left() > 0).and_then(kinds::restart),
             position,

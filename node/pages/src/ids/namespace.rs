@@ -7,6 +7,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
+use serde::Deserialize;
 use stint_api::diagnosis::headroom;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
@@ -20,6 +21,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::coordination::ClusterStatus;
 use stint_service::cluster::Contact;
 use stint_service::decode_ids::hides_counters;
+use stint_service::namespaces::NamespaceChange;
 
 use super::blocks::{Blocks, Mark, OwnNode};
 use super::facts::Facts;
@@ -85,6 +87,21 @@ pub(super) async fn draw(
     let (sender, Path(name)) = (session.permit()?, name.map_err(|_| no_such_name())?);
     let visit = Visit::draw(&api, &sender, Wanted { namespace: name.to_string(), ..form }).await?;
     render(&api, &session, &name, &headers, &visit).await
+}
+
+#[derive(Deserialize)]
+pub(super) struct Retirement {
+    namespace: NamespaceName,
+    retired: bool,
+}
+
+pub(super) async fn set_retired(
+    State(api): State<Arc<IdApi>>,
+    CheckedForm { session, form }: CheckedForm<Retirement>,
+) -> Result<Response, Problem> {
+    let change = NamespaceChange { retired: Some(form.retired), ..NamespaceChange::default() };
+    api.namespaces.change(&session.permit()?, &form.namespace, change).await?;
+    Ok(go(&api, &path(&form.namespace)))
 }
 
 fn no_such_name() -> Problem {

@@ -27,7 +27,8 @@ pub(super) struct Row {
     /// How much of the range or quota is used, in percent.
     pub(super) used: f64,
     pub(super) is_nearly_used: bool,
-    pub(super) is_paused: bool,
+    /// Why the namespace grants nothing, although it may have IDs left.
+    pub(super) stop: Option<Stop>,
     pub(super) lasts: String,
     /// If the current period has no IDs left: when the next period begins, such as "starts again tomorrow".
     pub(super) restart: Option<&'static str>,
@@ -35,11 +36,17 @@ pub(super) struct Row {
     pub(super) ends_soon: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stop {
+    Paused,
+    Retired,
+}
+
 impl Row {
     pub(super) fn new(supply: &RemainingIds) -> Self {
         let restart = supply.shape.as_ref().filter(|_| supply.is_period_full).and_then(kinds::restart);
         let lasts = match supply.lasts {
-            _ if supply.bound.is_none() => "–".to_owned(),
+            _ if supply.bound.is_none() || supply.is_retired => "–".to_owned(),
             _ if restart.is_some() => "Full".to_owned(),
             None => "–".to_owned(),
             Some(lasts) if lasts.is_zero() => "Used up".to_owned(),
@@ -73,7 +80,7 @@ impl Row {
             quota: supply.quota.map(rounded),
             used: supply.used_percent,
             is_nearly_used: supply.is_nearly_used(),
-            is_paused: supply.is_paused,
+            stop: if supply.is_retired { Some(Stop::Retired) } else { supply.is_paused.then_some(Stop::Paused) },
             lasts,
             restart,
             rate,
@@ -92,6 +99,7 @@ mod tests {
     fn supply() -> RemainingIds {
         RemainingIds {
             is_paused: false,
+            is_retired: false,
             shape: None,
             order: Order::None,
             granted: 938_760,

@@ -108,7 +108,7 @@ impl Overview {
             }
         } else if self.database.as_ref().is_some_and(|database| !database.can_read) {
             FeatureStatus::Degraded("API keys that are stored in the database fail")
-        } else if !self.condition.paused.is_empty() {
+        } else if self.condition.paused_in_use().next().is_some() {
             FeatureStatus::Degraded("paused namespaces fail")
         } else if self.paused_patterns().next().is_some() {
             FeatureStatus::Degraded("new namespaces of paused patterns fail")

@@ -211,8 +211,8 @@ impl Overview {
             prefix: prefix.clone(),
             compact: self.condition.compact_patterns.contains(prefix),
         }));
-        let paused = &self.condition.paused;
-        findings.extend(paused.first().map(|first| Finding::Paused { first: first.clone(), more: paused.len() - 1 }));
+        let mut paused = self.condition.paused_in_use();
+        findings.extend(paused.next().map(|first| Finding::Paused { first: first.clone(), more: paused.count() }));
         findings.extend(self.time_ahead().map(Finding::TimeAhead));
         let (tasks, requests) = self.failing.iter().cloned().partition(|it| it.purpose == Purpose::Background);
         findings.extend(by_cause(requests).into_iter().map(Finding::RequestsFail));
@@ -222,7 +222,7 @@ impl Overview {
         let (invalid_certificates, other_certificates): (Vec<_>, Vec<_>) =
             self.certificate_problems().partition(Finding::is_urgent);
         findings.extend(invalid_certificates);
-        let used_up: BTreeSet<_> = self.all_namespaces().filter(|it| it.left() == 0).map(|it| &it.name).collect();
+        let used_up: BTreeSet<_> = self.namespaces_in_use().filter(|it| it.left() == 0).map(|it| &it.name).collect();
         findings.extend(self.few_ids(&used_up));
         // Members that are too far away can look silent.
         findings.extend(self.condition.needed_round_trip_ms.map(Finding::AllocatorsDistant));
@@ -262,12 +262,13 @@ impl Overview {
         })
     }
 
-    fn all_namespaces(&self) -> impl Iterator<Item = &NamespaceStatus> {
-        self.allocators.iter().flat_map(|status| &status.namespaces)
+    fn namespaces_in_use(&self) -> impl Iterator<Item = &NamespaceStatus> {
+        let all = self.allocators.iter().flat_map(|status| &status.namespaces);
+        all.filter(|it| !self.condition.retired.contains(&it.name))
     }
 
     fn used_up(&self) -> Option<Finding> {
-        let mut used_up = self.all_namespaces().filter(|it| it.left() == 0);
+        let mut used_up = self.namespaces_in_use().filter(|it| it.left() == 0);
         let first = used_up.next()?;
         let bound = if first.floor < first.spec.counter_limit() {
             Bound::Quota
@@ -281,7 +282,7 @@ impl Overview {
 
     fn full_periods(&self) -> Option<Finding> {
         let mut full = self
-            .all_namespaces()
+            .namespaces_in_use()
             .filter(|it| it.left() > 0 && self.condition.shapes.contains_key(&it.name))
             .map(|it| self.condition.report(it.clone()))
             .filter(|report| Rest::of(report, self.asked_at_ms).left == 0);

@@ -53,6 +53,7 @@ pub struct RemainingIds {
     /// Whether a restore has paused the namespace: it grants no IDs until an operator sets the ID at which it
     /// continues.
     pub is_paused: bool,
+    pub is_retired: bool,
     /// How many IDs can still be granted. For a periodic namespace, only the current period counts.
     pub left: u64,
     /// Whether the namespace is out of IDs only until the next period begins.
@@ -66,7 +67,7 @@ pub struct RemainingIds {
 impl RemainingIds {
     /// Whether it is time for a warning. The alert `StintNamespaceNearlyUsed` has the same threshold.
     pub fn is_nearly_used(&self) -> bool {
-        self.used_percent >= 80.0
+        self.used_percent >= 80.0 && !self.is_retired
     }
 
     /// Computes how many IDs a namespace has left, and how long they last at the rate of its `recent` grants.
@@ -88,10 +89,15 @@ impl RemainingIds {
             quota: report.status.spec.quota,
             used_percent: (100.0 * used_ratio).floor(),
             is_paused: report.paused,
+            is_retired: report.retired,
             left,
             is_period_full,
             per_day: rate.map(|(ids, span_ms)| clamp(ids * DAY_MS / span_ms)),
-            lasts: if left == 0 { Some(Duration::ZERO) } else { lasts },
+            lasts: match left {
+                _ if report.retired => None,
+                0 => Some(Duration::ZERO),
+                _ => lasts,
+            },
         }
     }
 }

@@ -62,6 +62,8 @@ pub struct NamespaceChange {
     pub floor: Option<u64>,
     /// Resumes a namespace that a restore has paused. The sender asserts that `floor` is above all issued IDs.
     pub resume: bool,
+    /// Retires the namespace, or reinstates it.
+    pub retired: Option<bool>,
 }
 
 /// Why a setting is invalid, and what to change.
@@ -94,11 +96,11 @@ pub enum BadSetting {
     /// The block size is 0, or larger than the default.
     #[error("use a block size from 1 to {MAX_BLOCK}")]
     MaxBlock,
-    /// The new maximum is below the current one, or above the last possible ID.
-    #[error("the highest ID can only rise: use {current} to {}{}", limit - 1, if *limit == INT53_LIMIT { KEEPS_INT53 } else { "" })]
+    /// The new maximum is below the floor, or above the last possible ID.
+    #[error("use a `max` from {lowest}, because lower IDs may be in use, to {}{}", limit - 1, if *limit == INT53_LIMIT { KEEPS_INT53 } else { "" })]
     NewMax {
-        /// The current maximum.
-        current: u64,
+        /// The lowest possible maximum.
+        lowest: u64,
         /// One past the last possible ID.
         limit: u64,
     },
@@ -195,13 +197,19 @@ const fn check_quota(quota: Option<u64>) -> Result<(), BadSetting> {
 
 impl NamespaceChange {
     /// The settings after the change, and the requested `floor`, converted from an ID to its position in the namespace.
-    pub(crate) fn applied_to(self, spec: NamespaceSpec) -> Result<(NamespaceSpec, Option<u64>), BadSetting> {
+    /// `current` is the namespace's floor.
+    pub(crate) fn applied_to(
+        self,
+        spec: NamespaceSpec,
+        current: u64,
+    ) -> Result<(NamespaceSpec, Option<u64>), BadSetting> {
         check_quota(self.quota.flatten())?;
-        let (current, limit) = (spec.limit - 1, if spec.limit <= INT53_LIMIT { INT53_LIMIT } else { INT64_LIMIT });
+        let lowest = spec.lowest_max(current);
+        let limit = if spec.limit <= INT53_LIMIT { INT53_LIMIT } else { INT64_LIMIT };
         let limit = match self.max {
             None => spec.limit,
-            Some(max) if (current..limit).contains(&max) => max + 1,
-            Some(_) => return Err(BadSetting::NewMax { current, limit }),
+            Some(max) if (lowest..limit).contains(&max) => max + 1,
+            Some(_) => return Err(BadSetting::NewMax { lowest, limit }),
         };
         let max_block = self.max_block.map_or(Ok(spec.max_block), checked_block)?;
         let spec = NamespaceSpec { limit, max_block, quota: self.quota.unwrap_or(spec.quota), ..spec };

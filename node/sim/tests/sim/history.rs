@@ -40,6 +40,12 @@ pub(crate) enum Event {
     Seeded { namespace: NamespaceName, seed: u64 },
     /// The allocators have confirmed a recovery or a floor, after which nodes must drop their IDs below `floor`.
     Revoked { namespace: NamespaceName, floor: u64, by_recovery: bool },
+    /// The operator begins to change a namespace's retirement or `max`.
+    Ends { namespace: NamespaceName },
+    /// The allocators have confirmed that the namespace is retired.
+    Retired { namespace: NamespaceName },
+    /// The allocators have confirmed that all IDs of the namespace are below `limit`.
+    Limited { namespace: NamespaceName, limit: u64 },
     /// A node is about to send a command, whose answer tells it of all recoveries so far.
     Asks { process: u64 },
     /// That command was answered.

@@ -135,6 +135,7 @@ impl HolderHost {
             () = self.draw_rarely(process, &ids, &remote, random.fork()) => {}
             () = self.seed(&ids, random.fork()) => {}
             () = self.make(process, &snowflakes, random.fork()) => {}
+            () = self.draw_ending(process, &ids, random.fork()) => {}
         }
         tasks.end().await;
         connections.close().await;
@@ -258,6 +259,22 @@ impl HolderHost {
                 self.history.record(&Event::Served { host: self.name.clone(), what: kinds::QUIET });
             }
             sleep(random.ms(1_000..=2_500)).await;
+        }
+    }
+
+    /// Draws IDs of the namespaces that the operator retires; never returns.
+    async fn draw_ending(&self, process: u64, ids: &RaftIds, mut random: Random) {
+        if !self.plan.revocations {
+            std::future::pending::<()>().await;
+        }
+        let [ordered, with_blocks] = kinds::ENDING.map(kinds::name);
+        loop {
+            self.pause(&mut random).await;
+            self.history.record(&Event::WantsOrdered { process, namespace: ordered.clone() });
+            self.issue(process, ids, &ordered, random.between(1..=3)).await;
+            if random.chance(20) {
+                self.issue(process, ids, &with_blocks, 1).await;
+            }
         }
     }
 

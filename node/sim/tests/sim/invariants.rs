@@ -3,6 +3,7 @@
 mod accounting;
 mod confirmed_changes_stay;
 mod dropped_blocks_stay_unused;
+mod ends_hold;
 mod floor_monotonic;
 mod ids_in_order;
 mod kinds_keep_their_form;
@@ -54,6 +55,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(settings_stay::SettingsStay::default()),
         Box::new(confirmed_changes_stay::ConfirmedChangesStay::default()),
         Box::new(dropped_blocks_stay_unused::DroppedBlocksStayUnused::default()),
+        Box::new(ends_hold::EndsHold::default()),
         Box::new(no_false_alarm::NoFalseAlarm::default()),
         Box::new(accounting::Accounting::default()),
         Box::new(one_leader_per_term::OneLeaderPerTerm::default()),

@@ -20,8 +20,10 @@ pub(crate) const ORDERED: [&str; 2] = ["ordered-1", "ordered-2"];
 pub(crate) const TENANTS: &str = "tenant.";
 /// Nodes issue few IDs of this namespace, so their blocks last long.
 pub(crate) const QUIET: &str = "quiet";
-/// Namespaces with this prefix get seeds, and issue no IDs.
+/// Namespaces with this prefix get seeds, and issue no IDs, except the one in [`ENDING`].
 pub(crate) const SEEDED: &str = "seeded.";
+/// The operator retires these, reinstates them, and lowers their `max`. The second is created by its pattern.
+pub(crate) const ENDING: [&str; 2] = ["ending-ordered", "seeded.ending"];
 /// The kinds of namespaces from which a node draws IDs, round-robin.
 pub(crate) const ALL: [&str; 4] = [PERIODIC, COMPACT, SCRAMBLED, TENANTS];
 

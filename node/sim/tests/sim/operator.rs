@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join_all, join5};
+use futures_util::future::{join, join_all, join5};
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply, Setting};
+use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, NamespaceSpec, Refusal, Reply, Setting};
 use stint_idgen::snowflake::WORKERS;
 use stint_model::ports::coordination::{Allocator, MemberChange};
 use tokio::time::{sleep, timeout};
@@ -86,13 +86,21 @@ impl Operator {
         for command in kinds::create(&self.plan, &mut random) {
             submit_until_answered(&allocator, command).await;
         }
+        if self.plan.revocations {
+            let spec = NamespaceSpec::contiguous(kinds::TENANT_IDS.start, kinds::TENANT_IDS.end, 60);
+            let name = kinds::name(kinds::ENDING[0]);
+            submit_until_answered(&allocator, Command::CreateOrderedNamespace { name, spec }).await;
+        }
         if let Some(left) = self.plan.workers_left {
             self.take_workers(&allocator, left).await;
         }
         self.ready.store(true, Ordering::Relaxed);
         let settings = join_all([0, 1].map(|field| self.raise_setting(&allocator, field, random.fork())));
+        let revoking = self.revoke(&allocator, random.fork());
+        let mut for_ends = random.clone();
+        let ends = join_all(kinds::ENDING.map(|name| self.end(&allocator, name, for_ends.fork())));
         join5(
-            self.revoke(&allocator, random.fork()),
+            join(revoking, ends),
             self.change_members(&allocator),
             self.resume(&allocator),
             self.raise_floors(&allocator, random),
@@ -170,6 +178,33 @@ impl Operator {
                 self.history.record(&Event::Revoked { namespace: quiet.clone(), floor, by_recovery: false });
             }
             sleep(random.ms(1_000..=4_000)).await;
+        }
+    }
+
+    /// Until the faults end, retires and reinstates a namespace, and lowers its `max`, sometimes to its issued IDs.
+    async fn end(&self, allocator: &dyn Allocator, name: &str, mut random: Random) {
+        let namespace = kinds::name(name);
+        let retirement = |retired| Setting::Retirement { name: namespace.clone(), retired };
+        let limit = |limit| Setting::Limit { name: namespace.clone(), limit };
+        while self.plan.revocations && !self.may_resume.load(Ordering::Relaxed) {
+            sleep(random.ms(300..=2_000)).await;
+            let Ok(Some(found)) = allocator.namespace(&namespace).await else { continue };
+            self.history.record(&Event::Ends { namespace: namespace.clone() });
+            if random.chance(30) {
+                let room = if random.chance(30) { random.between(0..=100) } else { 1 << 45 };
+                let lower = limit(self.history.end_of(&namespace) + room);
+                if let Ok(Reply::Namespace { spec, .. }) =
+                    allocator.replace(limit(found.status.spec.limit), lower).await
+                {
+                    self.history.record(&Event::Limited { namespace: namespace.clone(), limit: spec.limit });
+                }
+            } else if let Ok(Reply::Namespace { .. }) =
+                allocator.replace(retirement(found.retired), retirement(!found.retired)).await
+                && !found.retired
+                && !self.may_resume.load(Ordering::Relaxed)
+            {
+                self.history.record(&Event::Retired { namespace: namespace.clone() });
+            }
         }
     }
 

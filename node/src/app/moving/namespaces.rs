@@ -67,8 +67,12 @@ pub(super) async fn transfer(
 ) -> anyhow::Result<Vec<String>> {
     for namespace in source {
         submit(allocators, creation(namespace).request(as_new)).await?;
+        let name = &namespace.status.name;
         if namespace.paused {
-            submit(allocators, Command::Pause { namespace: namespace.status.name.clone() }).await?;
+            submit(allocators, Command::Pause { namespace: name.clone() }).await?;
+        }
+        if namespace.retired {
+            submit(allocators, Command::SetRetired { namespace: name.clone(), retired: true }).await?;
         }
     }
     let before = raise_floors(source, allocators).await?;
@@ -157,7 +161,7 @@ async fn raise_floors(
 /// and how many granted IDs weren't counted.
 ///
 /// The only way to count IDs is to take as many, which leaves a gap. If that would cost the namespace IDs that it could
-/// still issue, or take long, or if it is paused, compact or periodic, its quota is lowered instead.
+/// still issue, or take long, or if it is paused, retired, compact or periodic, its quota is lowered instead.
 async fn open(
     source: &NamespaceReport,
     target: &NamespaceStatus,
@@ -169,7 +173,8 @@ async fn open(
     let left = spec.counter_limit().saturating_sub(target.floor);
     let has_room = uncounted <= left / 1_024 || spec.quota.is_some_and(|quota| quota.max(uncounted) <= left);
     let is_periodic = source.shape.as_ref().and_then(Shape::periodic).is_some();
-    if has_room && !source.paused && !source.compact && !is_periodic && (1..=MOST_COUNTED).contains(&uncounted) {
+    let can_skip = !(source.paused || source.retired || source.compact || is_periodic);
+    if has_room && can_skip && (1..=MOST_COUNTED).contains(&uncounted) {
         submit(allocators, update(None)).await?;
         while uncounted > 0 {
             // The odd part comes first. A leader adds a window to neither its first command nor one of the largest size.

@@ -118,12 +118,25 @@ impl IdMetrics {
         known.is_starved = is_starved;
         known.empty_since = headroom.is_zero().then(|| known.empty_since.unwrap_or_else(Instant::now));
         drop(latest);
-        let [seconds, failing] = self.headroom.get(namespace.clone(), |name| {
-            let labels = [("namespace", name.as_str()), ("source", self.source)];
-            ["stint_id_headroom_seconds", "stint_id_refill_failing"].map(|metric| self.registry.gauge(metric, &labels))
-        });
+        let [seconds, failing] = self.headroom_gauges(namespace);
         seconds.set(headroom);
         failing.set(u8::from(is_starved));
+    }
+
+    /// Withdraws what [`Self::set_headroom`] has said, because the node no longer reserves IDs of this namespace.
+    pub fn forget_headroom(&self, namespace: &NamespaceName) {
+        if self.registry.headroom.lock().remove(&(namespace.clone(), self.source)).is_some() {
+            let [seconds, failing] = self.headroom_gauges(namespace);
+            seconds.set(f64::NAN);
+            failing.set(0);
+        }
+    }
+
+    fn headroom_gauges(&self, namespace: &NamespaceName) -> [Gauge; 2] {
+        self.headroom.get(namespace.clone(), |name| {
+            let labels = [("namespace", name.as_str()), ("source", self.source)];
+            ["stint_id_headroom_seconds", "stint_id_refill_failing"].map(|metric| self.registry.gauge(metric, &labels))
+        })
     }
 
     /// `stint_id_lane_used_ratio{lane}`: the used fraction of the 7-character codes in a lane (one source's range of

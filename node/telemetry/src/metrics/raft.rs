@@ -98,6 +98,10 @@ pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
             "stint_raft_rollback_noticed_timestamp_seconds",
             "When the group noticed that it was rolled back, and recovered. 0 if that wasn't in the last day.",
         ),
+        exported: registry.plain_gauge(
+            "stint_raft_exported_timestamp_seconds",
+            "When `stint cluster export` last saved an export of the group. 0 if it never has.",
+        ),
     }
 }
 

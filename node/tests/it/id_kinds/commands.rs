@@ -20,7 +20,7 @@ async fn the_documented_commands_print_what_the_page_shows() {
     }
     assert!(!shown.lines().any(|line| line.starts_with("start") || line.starts_with("max")), "{shown}");
     let table = printed(&dev.program, "namespaces list").await;
-    let kinds: Vec<_> = table.lines().filter_map(|line| line.split(' ').next_back()).collect();
+    let kinds: Vec<_> = table.lines().filter_map(|line| line.split_whitespace().nth_back(1)).collect();
     assert_eq!(kinds, ["KIND", "scrambled", "counter", "periodic", "counter", "counter"]);
     let table = printed(&dev.program, "patterns list").await;
     let row: Vec<_> = table.lines().nth(1).unwrap().split_whitespace().take(4).collect();

@@ -95,6 +95,8 @@ const PAGES: &[(&str, &str, &str)] = &[
     ("GET /ui/ids/pools", "ids", ""),
     ("GET /ui/ids/quota", "ids", ""),
     ("POST /ui/ids/quota", "admin", "namespace=orders&quota=5"),
+    ("GET /ui/ids/retirement", "ids", ""),
+    ("POST /ui/ids/retirement", "admin", "namespace=orders&retired=false"),
     ("GET /ui/cluster", "admin", ""),
     ("GET /ui/abuse", "admin", ""),
     ("POST /ui/abuse", "admin", "do=block&subject=evil.example"),

@@ -501,9 +501,9 @@ groups:
   # --- Allocators -------------------------------------------------------------------------------------------------------
   - name: stint-allocator
     rules:
-      # An election takes half a second. Reserved IDs last for at least 5 minutes, so there is still time to act after
-      # one. If all members are down, there are no samples of stint_raft_has_leader. Then the evidence is the job of the
-      # allocators, or what the other nodes say, or a target that is down and was a member.
+      # An election takes half a second. So a minute without a leader is an outage. If all members are down, there are
+      # no samples of stint_raft_has_leader. Then the evidence is the job of the allocators, or what the other nodes say,
+      # or a target that is down and was a member.
       - alert: StintNoLeader
         expr: >-
           (
@@ -517,12 +517,11 @@ groups:
         annotations:
           summary: The allocators have no leader that can commit
           description: >-
-            Ordered, compact and periodic namespaces get 503. Other IDs and new links work while reserved IDs last: 5 to
-            15 minutes by default, 22 to 52 s for Snowflake IDs. Redirects work.
+            Ordered, compact and periodic namespaces get 503. Other IDs and new links work while reserved IDs last, which
+            can be less than a minute. Redirects work.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnoleader'
 
-      # If one more member fails, there is no majority. Even then, the reserved IDs last for minutes, so this is a
-      # ticket.
+      # If one more member fails, there is no majority. Users notice nothing yet, so this is a ticket.
       - alert: StintQuorumAtRisk
         expr: >-
           count(stint_raft_has_leader == 1) < floor(max(stint_raft_voters) / 2) + 2
@@ -647,6 +646,16 @@ groups:
           description: >-
             Requests for their IDs get 409, until an operator resumes them above all IDs that were issued.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnamespacepaused'
+
+      # One daily export was missed. A group that was never exported may have another kind of backup.
+      - alert: StintExportOld
+        expr: time() - (max(last_over_time(stint_raft_exported_timestamp_seconds[45s])) > 0) > 36 * 3600
+        labels: {severity: ticket}
+        annotations:
+          summary: "The allocators were last exported {{ $value | humanizeDuration }} ago"
+          description: >-
+            After a loss of data, a restore would lack the namespaces and settings of that time.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintexportold'
 
       - alert: StintRollbackNoticed
         expr: max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s])) > 0

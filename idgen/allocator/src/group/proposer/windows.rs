@@ -249,6 +249,8 @@ impl Change {
         match command {
             Command::RaiseFloor { namespace, .. }
             | Command::RaiseLimit { namespace, .. }
+            | Command::LowerLimit { namespace, .. }
+            | Command::SetRetired { namespace, .. }
             | Command::UpdateNamespace { name: namespace, .. }
             | Command::RevokeBelow { namespace, .. }
             | Command::Pause { namespace }
@@ -285,6 +287,7 @@ impl Change {
             | Command::RaiseTimeline { .. }
             | Command::AdmitMember { .. }
             | Command::ImportFrom { .. }
+            | Command::NoteExport
             | Command::ResetTime => None,
         }
     }

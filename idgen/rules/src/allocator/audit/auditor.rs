@@ -89,14 +89,18 @@ impl Auditor {
                 None
             }
             (
-                Command::UpdateNamespace { name, .. } | Command::RaiseLimit { namespace: name, .. },
+                Command::UpdateNamespace { name, .. }
+                | Command::RaiseLimit { namespace: name, .. }
+                | Command::LowerLimit { namespace: name, .. },
                 &Reply::Namespace { spec, .. },
             ) => {
                 if namespaces.spec(name) == Some(&spec) {
                     return None;
                 }
-                if let Command::RaiseLimit { limit, .. } = command {
-                    namespaces.raise_limit(name, *limit);
+                match *command {
+                    Command::RaiseLimit { limit, .. } => namespaces.raise_limit(name, limit),
+                    Command::LowerLimit { limit, .. } => namespaces.lower_limit(name, limit, violations),
+                    _ => {}
                 }
                 namespaces.change(name, spec, violations);
                 Some(AuditEvent::Namespace { name: name.clone(), spec })

@@ -62,6 +62,15 @@ impl SeenNamespaces {
         }
     }
 
+    /// Like [`Self::raise_limit`]. All counters that were granted or skipped must still be in the namespace.
+    pub(super) fn lower_limit(&mut self, name: &NamespaceName, limit: u64, violations: &mut Vec<String>) {
+        let Some(seen) = self.by_name.get_mut(name) else { return };
+        seen.spec.limit = seen.spec.limit.min(limit);
+        if seen.next() > seen.spec.counter_limit() {
+            violations.push(format!("the limit {limit} of the namespace `{name}` is below IDs that were granted"));
+        }
+    }
+
     /// Records the new settings of a namespace. Counters that were already granted must keep their IDs.
     pub(super) fn change(&mut self, name: &NamespaceName, spec: NamespaceSpec, violations: &mut Vec<String>) {
         let Some(seen) = self.find(name, violations) else { return };

@@ -64,6 +64,8 @@ impl State {
             Command::UpdateNamespace { name, .. }
             | Command::RaiseFloor { namespace: name, .. }
             | Command::RaiseLimit { namespace: name, .. }
+            | Command::LowerLimit { namespace: name, .. }
+            | Command::SetRetired { namespace: name, .. }
             | Command::Pause { namespace: name }
             | Command::RevokeBelow { namespace: name, .. }
             | Command::Resume { namespace: name, .. } => return self.doubt_namespace(name, doubts),

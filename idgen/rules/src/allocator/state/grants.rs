@@ -46,8 +46,9 @@ impl State {
         {
             return if known.asked == asked { Ok(known.reply.clone()) } else { Err(Refusal::RequestReused(request)) };
         }
-        // The refusal for a pause isn't stored as the holder's last reply. Older nodes can't decode it and retry with
-        // the same request number, which must succeed once the pause has ended.
+        // These two refusals aren't stored as the holder's last reply. Older nodes can't decode them and retry with the
+        // same request number, which must succeed once the namespace grants IDs again.
+        self.check_not_retired(namespace)?;
         self.check_not_paused(namespace)?;
         let reply = self.take(namespace, want, holder).map_or_else(Reply::Refused, Reply::Granted);
         self.holders.answer(holder, self.clock_ms, Holder::new(label, request, asked, reply.clone()));

@@ -126,6 +126,23 @@ impl State {
         Ok(Reply::Namespace { spec: *spec, created: false })
     }
 
+    /// Ends a namespace's range of IDs below `limit`. The floor stays inside the range, so no ID that a node or a
+    /// client holds is above the new end.
+    pub(super) fn lower_limit(&mut self, name: &NamespaceName, limit: u64) -> Result<Reply, Refusal> {
+        self.check_plain(name)?;
+        let Namespace { spec, floor, .. } =
+            self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
+        if limit < spec.limit {
+            let lowest_max = spec.lowest_max(*floor);
+            if limit <= lowest_max {
+                return Err(Refusal::LimitTooLow { lowest_max });
+            }
+            self.recovery.first_limits.entry(name.clone()).or_insert(spec.limit);
+            spec.limit = limit;
+        }
+        Ok(Reply::Namespace { spec: *spec, created: false })
+    }
+
     /// Changes the quota and the block size. Existing grants stay valid, even if they exceed the new quota or block
     /// size.
     pub(super) fn update_namespace(
@@ -145,6 +162,7 @@ impl State {
 
     /// Takes all `count` counters or none. They are issued at once, so the block size doesn't limit them.
     pub(super) fn take_exactly(&mut self, name: &NamespaceName, count: u64) -> Result<Reply, Refusal> {
+        self.check_not_retired(name)?;
         self.check_not_paused(name)?;
         let namespace = self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         namespace.take_exactly(name, count).map(Reply::Taken)

@@ -11,7 +11,7 @@ use crate::allocator::{NamespaceName, Refusal, Reply};
 /// Snapshots before version 9 don't have this.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Notices {
-    revoked: RevokedFloors,
+    pub(super) revoked: RevokedFloors,
     pub(super) rollback: Option<NoticedRollback>,
     /// The pools whose wait after a loss an operator has ended, each with the generation of that loss.
     pub(super) resumed_pools: BTreeMap<NamespaceName, u64>,

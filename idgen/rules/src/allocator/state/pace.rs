@@ -51,6 +51,7 @@ pub struct Pace {
     namespaces: BTreeMap<NamespaceName, UsedTokens>,
     /// The highest limit that a command of this term has asked for, in each namespace. Until that command is applied, the
     /// state has the old limit, by which a large request would seem to get few IDs or none, and would pass uncounted.
+    /// If the limit is lowered again, a request is at worst charged for more IDs than it gets.
     raised_limits: BTreeMap<NamespaceName, u64>,
 }
 

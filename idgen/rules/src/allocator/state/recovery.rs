@@ -20,11 +20,11 @@ use super::workers::MAX_WAIT_MS;
 use crate::allocator::stamp::MAX_DRIFT_MS;
 use crate::allocator::{Loss, NamespaceName, Refusal, Reply, Witness};
 
-/// What restores, imports, raised limits and clock resets leave behind. Snapshots before version 6 don't have it.
+/// What restores, imports, changed limits and clock resets leave behind. Snapshots before version 6 don't have it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Recovery {
     pub(super) paused: BTreeSet<NamespaceName>,
-    /// The original limit of each namespace whose limit was raised.
+    /// The original limit of each namespace whose limit was changed.
     pub(super) first_limits: BTreeMap<NamespaceName, u64>,
     /// The latest time at which a worker ID may have been leased. After a clock reset or an import, it can be ahead of
     /// the state's clock.
@@ -59,6 +59,7 @@ impl State {
     /// The highest version of log entries whose features this state uses. All members can therefore read that version.
     pub fn used_entry_version(&self) -> u8 {
         match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
+            _ if self.has_retired_or_exported() => 12,
             _ if self.notices != Notices::default() => 11,
             _ if !self.compact.is_empty() => 10,
             _ if self.has_shapes_or_patterns() => 8,
@@ -66,6 +67,10 @@ impl State {
             (true, false) => 6,
             (true, true) => 1,
         }
+    }
+
+    pub(super) fn has_retired_or_exported(&self) -> bool {
+        !self.retired.is_empty() || self.exported_at_ms > 0
     }
 
     pub(super) fn has_shapes_or_patterns(&self) -> bool {
@@ -180,6 +185,7 @@ impl State {
             self.delay_leases();
         }
         self.restores.at_ms = self.restores.at_ms.min(now_ms);
+        self.exported_at_ms = self.exported_at_ms.min(now_ms);
         // If a restore happened while the clock was ahead, the dates in the lost IDs are unknown. Then a paused
         // namespace must not resume by itself on the next day, month or year.
         for shaped in self.shaped.values_mut() {
@@ -195,7 +201,7 @@ impl State {
     pub(super) fn check_recovery(&self) -> Result<(), &'static str> {
         let Recovery { paused, first_limits, leases_from_ms, .. } = &self.recovery;
         if !paused.iter().chain(first_limits.keys()).all(|name| self.namespaces.contains_key(name)) {
-            return Err("a namespace that is paused, or whose limit was raised, is missing");
+            return Err("a namespace that is paused, or whose limit was changed, is missing");
         }
         if *leases_from_ms > self.clock_ms.saturating_add(MAX_WAIT_MS) {
             return Err("leases are delayed for too long");

@@ -110,6 +110,7 @@ impl State {
         let (Some(periodic), Some(stored)) = (found, self.namespaces.get(name)) else {
             return Err(self.lacks_shape(name));
         };
+        self.check_not_retired(name)?;
         if !(period.begins_ms..period.ends_ms).contains(&self.clock_ms) {
             return Err(Refusal::OtherPeriod { now_ms: self.clock_ms });
         }

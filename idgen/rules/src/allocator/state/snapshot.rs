@@ -12,8 +12,11 @@ use crate::allocator::wire::{self, DecodeError};
 use v1::StateV1;
 
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
-const STATE_VERSION: u8 = 9;
+const STATE_VERSION: u8 = 10;
 
+/// The snapshot version written while no namespace is retired and no export was saved, so that older members can read
+/// it.
+const UNRETIRED_VERSION: u8 = 9;
 /// The snapshot version written while there are no [`Notices`], so that older members can read it.
 const UNNOTICED_VERSION: u8 = 8;
 /// The snapshot version written while no namespace or pattern is compact (never skips IDs), so that older members can
@@ -35,8 +38,11 @@ impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
     pub fn encode(&self) -> Vec<u8> {
         let Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, .. } = self;
-        if *notices != Notices::default() {
-            wire::encode(STATE_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns, compact, notices))
+        let up_to_notices = (self, ordered, restores, pools, recovery, shaped, patterns, compact, notices);
+        if self.has_retired_or_exported() {
+            wire::encode(STATE_VERSION, &(up_to_notices, &self.retired, self.exported_at_ms))
+        } else if *notices != Notices::default() {
+            wire::encode(UNRETIRED_VERSION, &up_to_notices)
         } else if !compact.is_empty() {
             wire::encode(UNNOTICED_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns, compact))
         } else if self.has_shapes_or_patterns() {
@@ -65,35 +71,7 @@ impl State {
             let again = wire::encode(v1::VERSION, &old);
             (Self::from(old), again)
         } else {
-            let state: Self = match version {
-                UNORDERED_VERSION => wire::decode_body(body)?,
-                UNRESTORED_VERSION => wire::decode_body(body).map(|(state, ordered)| Self { ordered, ..state })?,
-                UNPOOLED_VERSION => {
-                    wire::decode_body(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?
-                }
-                UNRECOVERED_VERSION => {
-                    let (state, ordered, restores, pools) = wire::decode_body(body)?;
-                    Self { ordered, restores, pools, ..state }
-                }
-                UNSHAPED_VERSION => {
-                    let (state, ordered, restores, pools, recovery) = wire::decode_body(body)?;
-                    Self { ordered, restores, pools, recovery, ..state }
-                }
-                UNCOMPACT_VERSION => {
-                    let (state, ordered, restores, pools, recovery, shaped, patterns) = wire::decode_body(body)?;
-                    Self { ordered, restores, pools, recovery, shaped, patterns, ..state }
-                }
-                STATE_VERSION => {
-                    let (state, ordered, restores, pools, recovery, shaped, patterns, compact, notices) =
-                        wire::decode_body(body)?;
-                    Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, ..state }
-                }
-                _ => {
-                    let (state, ordered, restores, pools, recovery, shaped, patterns, compact) =
-                        wire::decode_body(body)?;
-                    Self { ordered, restores, pools, recovery, shaped, patterns, compact, ..state }
-                }
-            };
+            let state = Self::decode_body(version, body)?;
             let again = state.encode();
             (state, again)
         };
@@ -109,6 +87,43 @@ impl State {
         state.holders.index(state.records.held()).ok_or_else(|| DecodeError::corrupt("a live grant has no holder"))?;
         state.check().map_err(DecodeError::corrupt)?;
         Ok(state)
+    }
+
+    fn decode_body(version: u8, body: &[u8]) -> Result<Self, DecodeError> {
+        Ok(match version {
+            UNORDERED_VERSION => wire::decode_body(body)?,
+            UNRESTORED_VERSION => wire::decode_body(body).map(|(state, ordered)| Self { ordered, ..state })?,
+            UNPOOLED_VERSION => {
+                wire::decode_body(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?
+            }
+            UNRECOVERED_VERSION => {
+                let (state, ordered, restores, pools) = wire::decode_body(body)?;
+                Self { ordered, restores, pools, ..state }
+            }
+            UNSHAPED_VERSION => {
+                let (state, ordered, restores, pools, recovery) = wire::decode_body(body)?;
+                Self { ordered, restores, pools, recovery, ..state }
+            }
+            UNCOMPACT_VERSION => {
+                let (state, ordered, restores, pools, recovery, shaped, patterns) = wire::decode_body(body)?;
+                Self { ordered, restores, pools, recovery, shaped, patterns, ..state }
+            }
+            UNRETIRED_VERSION => {
+                let (state, ordered, restores, pools, recovery, shaped, patterns, compact, notices) =
+                    wire::decode_body(body)?;
+                Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, ..state }
+            }
+            STATE_VERSION => {
+                let (up_to_notices, retired, exported_at_ms) = wire::decode_body(body)?;
+                let (state, ordered, restores, pools, recovery, shaped, patterns, compact, notices) = up_to_notices;
+                let state = Self { retired, exported_at_ms, ..state };
+                Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, ..state }
+            }
+            _ => {
+                let (state, ordered, restores, pools, recovery, shaped, patterns, compact) = wire::decode_body(body)?;
+                Self { ordered, restores, pools, recovery, shaped, patterns, compact, ..state }
+            }
+        })
     }
 
     /// Checks the rules that `apply` keeps. The error names the broken rule.

@@ -341,12 +341,15 @@ fn log_entries_are_pinned() {
         (Command::RevokeBelow { namespace: name("a"), floor: 9, resume: true }, b"\x0b\x00\x1f\x01a\x09\x01"),
         (Command::RecoverFrom { loss: crate::allocator::Loss::Copy, witness }, b"\x0b\x00\x20\x00\x01\x09\x01\x01k"),
         (Command::ImportFrom { cluster_id: 9 }, b"\x0b\x00\x21\x09"),
+        (Command::LowerLimit { namespace: name("a"), limit: 9 }, b"\x0c\x00\x22\x01a\x09"),
+        (Command::SetRetired { namespace: name("a"), retired: true }, b"\x0c\x00\x23\x01a\x01"),
+        (Command::NoteExport, b"\x0c\x00\x24"),
         (Command::ResetTime, b"\x07\x00\x15"),
         (State::default().export(0).unwrap().import_commands().pop().unwrap(), b"\x07\x00\x16\x00\x03"),
     ] {
         assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);
     }
-    assert_eq!(Stamped::decode(b"\x0c\xac"), Err(DecodeError::Newer { found: 12, supported: 11 }));
+    assert_eq!(Stamped::decode(b"\x0d\xac"), Err(DecodeError::Newer { found: 13, supported: 12 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
         assert_eq!(Reply::decode(&reply.encode()), Ok(reply));
     }
@@ -360,13 +363,13 @@ fn commands_between_nodes_are_pinned() {
     {
         assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
     }
-    assert_eq!(Command::decode(b"\x0b\x09"), Err(DecodeError::Newer { found: 11, supported: 10 }));
+    assert_eq!(Command::decode(b"\x0c\x09"), Err(DecodeError::Newer { found: 12, supported: 11 }));
     assert!(matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. })));
 }
 
 #[test]
 fn a_damaged_snapshot_never_becomes_a_state_that_breaks_a_rule() {
-    assert_eq!(State::decode(b"\x0a"), Err(DecodeError::Newer { found: 10, supported: 9 }));
+    assert_eq!(State::decode(b"\x0b"), Err(DecodeError::Newer { found: 11, supported: 10 }));
     for (sample, end) in [SAMPLE, SAMPLE_V1].iter().flat_map(|sample| (0..sample.len()).map(move |end| (sample, end))) {
         assert!(matches!(State::decode(&sample[..end]), Err(DecodeError::Corrupt { .. })), "cut at {end}");
     }

@@ -54,6 +54,8 @@ pub(crate) struct ClusterResponse {
     /// What `cluster.round_trip` should be, in milliseconds, if the members are too far apart for its value. A failover
     /// may then fail.
     needed_round_trip_ms: Option<u64>,
+    /// When `stint cluster export` last saved an export, in Unix milliseconds. Null if it never has.
+    exported_at_ms: Option<u64>,
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
 }
@@ -173,6 +175,7 @@ impl ClusterResponse {
             commit_error: condition.commit_error.clone(),
             ordered_window: condition.ordered_window,
             needed_round_trip_ms: condition.needed_round_trip_ms,
+            exported_at_ms: condition.exported_at_ms,
             namespaces: status
                 .namespaces
                 .into_iter()

@@ -139,7 +139,7 @@ impl IssueIdsResponse {
         (status = 200, description = "The IDs", body = IssueIdsResponse,
          headers(("Stint-Witness" = String, description = "Tokens that let Stint notice a rollback of its disks. Send the whole value back in this header with your next request for IDs or a lease"))),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
-        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`, `period-full`, `period-is-past`, `ids-not-reservable`, `pattern-full`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`, `namespace-retired`, `period-full`, `period-is-past`, `ids-not-reservable`, `pattern-full`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
         BodyProblems,

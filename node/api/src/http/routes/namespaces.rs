@@ -97,7 +97,7 @@ pub(crate) struct UpdateNamespaceRequest {
     /// The lowest ID that nodes can receive from now on. It can only be raised: a lower number changes nothing.
     /// For a scrambled namespace it is a counter, and for a periodic one a whole number of the current period.
     floor: Option<u64>,
-    /// The new highest ID. It can only rise, and stays below 2^53 if the namespace has `int53`.
+    /// The new highest ID. It can't be below `floor`, and stays below 2^53 if the namespace has `int53`.
     max: Option<u64>,
     /// The most IDs that a node reserves at once.
     #[schema(minimum = 1, maximum = 1_073_741_824)]
@@ -106,6 +106,8 @@ pub(crate) struct UpdateNamespaceRequest {
     /// `floor` above all IDs that were issued.
     #[serde(default)]
     resume: bool,
+    /// True retires the namespace, so that it issues no IDs and raises no alerts. False reinstates it.
+    retired: Option<bool>,
 }
 
 /// The settings of a namespace.
@@ -155,6 +157,8 @@ pub(crate) struct NamespaceResponse {
     pattern: Option<String>,
     /// Whether the namespace issues no IDs, because it is unknown after a restore which IDs were already issued.
     paused: bool,
+    /// Whether an admin has retired the namespace, so that it issues no IDs.
+    retired: bool,
     /// The lowest ID that a node can still receive, or `limit` if there is none. For a scrambled namespace, it is
     /// a counter.
     floor: u64,
@@ -232,6 +236,7 @@ impl NamespaceResponse {
         let NamespaceReport {
             status: NamespaceStatus { name, spec, totals, ordered, .. },
             paused,
+            retired,
             shape,
             pattern,
             compact,
@@ -241,6 +246,7 @@ impl NamespaceResponse {
             settings: NamespaceSettingsBody::new(name, spec, ordered, compact, shape),
             pattern: pattern.map(|prefix| format!("{prefix}*")),
             paused,
+            retired,
             floor: capped(floor),
             left: capped(left),
             granted: totals.granted,
@@ -254,7 +260,7 @@ impl NamespaceResponse {
 
 /// Create a namespace
 ///
-/// Namespaces can't be deleted. If the namespace already exists with the same settings, nothing changes.
+/// Namespaces can be retired, but not deleted. If the namespace already exists with the same settings, nothing changes.
 #[utoipa::path(
     post,
     path = "/api/v1/namespaces",
@@ -355,10 +361,11 @@ pub(crate) async fn get_namespace(
     respond(&api, &name, api.namespaces.get(&sender, &name).await).await
 }
 
-/// Change a namespace, or end its pause
+/// Change a namespace, retire it, or end its pause
 ///
-/// Nodes drop their IDs below a new floor within two seconds, but keep those that exceed a new quota. Clients keep all
-/// their IDs. If a namespace of a pattern doesn't exist yet, a `floor` creates it with the pattern's settings.
+/// Within two seconds, nodes drop their IDs of a retired namespace, and those below a new floor. They keep those that
+/// exceed a new quota. Clients keep all their IDs. If a namespace of a pattern doesn't exist yet, a `floor` creates it
+/// with the pattern's settings.
 #[utoipa::path(
     patch,
     path = "/api/v1/namespaces/{name}",
@@ -382,8 +389,8 @@ pub(crate) async fn update_namespace(
     JsonBody(request): JsonBody<UpdateNamespaceRequest>,
 ) -> Result<Json<NamespaceResponse>, Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let UpdateNamespaceRequest { quota, floor, max, max_block, resume } = request;
-    let change = NamespaceChange { quota, max_block, max, floor, resume };
+    let UpdateNamespaceRequest { quota, floor, max, max_block, resume, retired } = request;
+    let change = NamespaceChange { quota, max_block, max, floor, resume, retired };
     let name = named(name)?;
     respond(&api, &name, api.namespaces.change(&admin, &name, change).await).await
 }

@@ -9,11 +9,12 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write as _};
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use stint_idgen::allocator::{Doubts, Reply, Stamped, State};
+use stint_idgen::allocator::{Command, Doubts, Reply, Stamped, State};
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{Allocator, Condition, GroupExport, Listed};
 use stint_model::ports::id_source::submit;
@@ -25,13 +26,17 @@ use crate::client::table::printable;
 use crate::client::{Console, GroupAccess};
 
 /// The version of the file.
-const FORMAT: u32 = 3;
+const FORMAT: u32 = 4;
+/// The file version that is written if no namespace is retired, so that older releases can read the file.
+const UNRETIRED_FORMAT: u32 = 3;
 /// The file version that is written if no namespace has the setting `compact`, so that older releases
 /// can read the file.
 const UNCOMPACT_FORMAT: u32 = 2;
 /// The file version without the state's field `more`. It is written while `more` is empty, so that older
 /// programs can read the file.
 const PLAIN_FORMAT: u32 = 1;
+/// How long the allocators may take to record the time of an export.
+const NOTED_WITHIN: Duration = Duration::from_secs(5);
 /// The largest file. With all 10,000 namespaces and all pools leased, an export has about 16 MB.
 const MAX_BYTES: u64 = 64 << 20;
 
@@ -48,8 +53,10 @@ struct ExportFile<G> {
 pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
     let allocators = allocators(access)?;
     let export = allocators.export().await?;
-    let format = if export.state.has_compact() {
+    let format = if !export.state.retired().is_empty() {
         FORMAT
+    } else if export.state.has_compact() {
+        UNRETIRED_FORMAT
     } else if serde_json::to_value(&export.state)?.get("more").is_some() {
         UNCOMPACT_FORMAT
     } else {
@@ -79,7 +86,15 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
              of that time. If a change of a namespace, pattern or pool is missing afterwards, see \"When a restore \
              needs your help\" in docs/running/backup.md",
         );
+    } else if let Err(error) = record_time(allocators).await {
+        console.note(format_args!("the export is complete, but the alert StintExportOld won't know of it: {error:#}"));
     }
+    Ok(())
+}
+
+/// Only this command knows that the export was saved. A member merely knows that it has sent one.
+async fn record_time(allocators: &dyn Allocator) -> anyhow::Result<()> {
+    tokio::time::timeout(NOTED_WITHIN, submit(allocators, Command::NoteExport)).await??;
     Ok(())
 }
 
@@ -135,7 +150,7 @@ pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Cons
     console.note(format_args!("imported {}; never start that group again", describe(&export)?));
     let (_, condition) = allocators.status_and_condition().await?;
     let patterns = condition.patterns.iter().filter(|it| it.paused).map(|it| format!("{}*", it.prefix));
-    let paused: Vec<_> = patterns.chain(condition.paused.iter().map(ToString::to_string)).collect();
+    let paused: Vec<_> = patterns.chain(condition.paused_in_use().map(ToString::to_string)).collect();
     if let Some(paused) = layout::paused(&paused) {
         console.note(paused);
     }

@@ -7,6 +7,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use stint_idgen::allocator::NamespaceTotals;
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::coordination::Condition;
 
 use super::view::{Cluster, Member, MemberRole, Namespace};
@@ -30,12 +31,13 @@ pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
         0 => "windows  off: each request for ordered IDs waits for a commit".to_owned(),
         _ => format!("windows  up to {largest} ordered IDs"),
     }));
+    lines.extend(cluster.exported_at_ms.map(|ms| format!("export   {}", UnixMs::from_clock(ms))));
     lines.push(String::new());
     lines.extend(members(cluster).lines());
     lines.push(String::new());
     lines.extend(namespaces(&cluster.namespaces).lines());
     lines.push(String::new());
-    let names = cluster.namespaces.iter().filter(|it| it.paused).map(|it| printable(&it.name));
+    let names = cluster.namespaces.iter().filter(|it| it.paused && !it.retired).map(|it| printable(&it.name));
     lines.extend(paused(&names.collect::<Vec<_>>()));
     lines.push(verdict(cluster));
     lines

@@ -23,6 +23,7 @@ pub(super) struct Cluster {
     pub(super) commit_error: Option<String>,
     pub(super) ordered_window: Option<u64>,
     pub(super) needed_round_trip_ms: Option<u64>,
+    pub(super) exported_at_ms: Option<u64>,
     pub(super) namespaces: Vec<Namespace>,
 }
 
@@ -65,6 +66,8 @@ pub(super) struct Namespace {
     pub(super) floor: u64,
     #[serde(default)]
     pub(super) paused: bool,
+    #[serde(default)]
+    pub(super) retired: bool,
     /// The pattern that the namespace's name matches, such as `tickets.*`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) pattern: Option<String>,
@@ -97,6 +100,7 @@ impl From<(ClusterStatus, Condition)> for Cluster {
             commit_error: condition.commit_error.clone(),
             ordered_window: condition.ordered_window,
             needed_round_trip_ms: condition.needed_round_trip_ms,
+            exported_at_ms: condition.exported_at_ms,
             namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
         }
     }
@@ -129,7 +133,7 @@ impl Member {
 }
 
 impl From<NamespaceReport> for Namespace {
-    fn from(NamespaceReport { status, paused, pattern, .. }: NamespaceReport) -> Self {
+    fn from(NamespaceReport { status, paused, retired, pattern, .. }: NamespaceReport) -> Self {
         let NamespaceStatus { name, spec, floor, totals, .. } = status;
         Self {
             name: name.to_string(),
@@ -137,6 +141,7 @@ impl From<NamespaceReport> for Namespace {
             limit: spec.limit,
             floor: spec.id(floor).unwrap_or(spec.limit),
             paused,
+            retired,
             pattern: pattern.map(|prefix| format!("{prefix}*")),
             totals,
         }

@@ -40,7 +40,7 @@ const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /
         (status = 400, description = "`invalid-query`: the request has a query", body = ProblemBody,
          content_type = "application/problem+json"),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
-        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`, `period-full`, `period-is-past`, `pattern-full`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`, `namespace-retired`, `period-full`, `period-is-past`, `pattern-full`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 413, description = "`body-too-large`: the request has a body", body = ProblemBody,
          content_type = "application/problem+json"),
         AccessProblems,
