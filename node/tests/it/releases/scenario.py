@@ -290,6 +290,10 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
         # A repair pauses a compact namespace.
         api.ok("PATCH /api/v1/patterns/receipts.*", {"resume": True, "highest_ids": {"receipts.a": 7}})
         api.ok("POST /api/v1/ids", {"namespace": "receipts.a", "count": 3})
+    if api.knows("UpdatePoolRequest", resume := {"resume": True}):
+        # After a repair, the pools make services wait.
+        for pool in api.ok("GET /api/v1/pools")["pools"]:
+            api.ok(f"PATCH /api/v1/pools/{pool['name']}", resume)
     if api.has("/api/v1/workers"):
         lease = api.ok("POST /api/v1/workers", {})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})
@@ -299,6 +303,8 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
         epoch = 1_420_070_400_000 - len(issued["tickets"]) * 10**10
         api.ok("PATCH /api/v1/pools/snowflake", {"first": 128, "size": 128, "epoch_ms": epoch})
         api.ok("POST /api/v1/pools", {"name": "billing", "first": 16, "size": 16})
+        if api.knows("UpdatePoolRequest", resume):
+            api.ok("PATCH /api/v1/pools/billing", resume)
         lease = api.ok("POST /api/v1/workers", {"pool": "billing"})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})
         api.ok(f"DELETE /api/v1/workers/{lease}")
