@@ -23,6 +23,9 @@ pub struct Counter {
     pub compact: bool,
     #[serde(default)]
     pub granted: u64,
+    /// A retired tenant stays paused unless it is listed.
+    #[serde(default)]
+    pub retired: bool,
 }
 
 /// What the allocators know of a pattern such as `tickets.*`.
@@ -109,7 +112,8 @@ impl Tenants {
             }
         }
         let counters = self.known.iter().filter_map(|(name, counter)| Some((name, counter.as_ref()?)));
-        let others = counters.filter(|(name, counter)| counter.paused && !highest.contains_key(name));
+        let others =
+            counters.filter(|(name, counter)| counter.paused && !counter.retired && !highest.contains_key(name));
         preview.missing.extend(others.clone().filter(|(_, counter)| self.is_used(counter)).map(|(name, _)| name));
         match unlisted {
             Unlisted::AreUnused if !preview.missing.is_empty() => {

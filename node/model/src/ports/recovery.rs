@@ -19,6 +19,8 @@ pub struct Outcome {
     pub floor: u64,
     /// If it is paused: the command that resumes it, with placeholders in capitals.
     pub resume_with: Option<String>,
+    #[serde(default)]
+    pub retired: bool,
 }
 
 /// Why a time can't be that of a snapshot.
@@ -73,14 +75,26 @@ pub fn outcomes(
     let namespaces = namespaces.iter().map(|it| {
         let resume_with =
             if condition.paused.contains(&it.name) { Some(resume_command(&it.name, condition)) } else { None };
-        (it.name.to_string(), it.spec, it.floor, resume_with)
+        (it.name.to_string(), it.spec, it.floor, resume_with, condition.retired.contains(&it.name))
     });
     let patterns = condition.patterns.iter().map(|it| {
-        (format!("{}*", it.prefix), it.spec, it.floor, if it.paused { Some(resume_pattern(&it.prefix)) } else { None })
+        (
+            format!("{}*", it.prefix),
+            it.spec,
+            it.floor,
+            if it.paused { Some(resume_pattern(&it.prefix)) } else { None },
+            false,
+        )
     });
-    let outcomes = namespaces.chain(patterns).map(|(name, spec, floor, resume_with)| {
+    let outcomes = namespaces.chain(patterns).map(|(name, spec, floor, resume_with, retired)| {
         let id = |counter| spec.id(counter).unwrap_or(spec.limit);
-        Outcome { old_floor: id(old_floors.get(&name).copied().unwrap_or(floor)), floor: id(floor), name, resume_with }
+        Outcome {
+            old_floor: id(old_floors.get(&name).copied().unwrap_or(floor)),
+            floor: id(floor),
+            name,
+            resume_with,
+            retired,
+        }
     });
     outcomes.collect()
 }

@@ -14,7 +14,6 @@ pub(super) struct Facts {
     /// What the IDs are like.
     pub(super) about: &'static str,
     pub(super) is_paused: bool,
-    pub(super) is_retired: bool,
     pub(super) is_used_up: bool,
     /// If only the current period is used up: when the next one begins.
     pub(super) restart: Option<&'static str>,
@@ -46,7 +45,6 @@ impl Facts {
         Self {
             about: about(namespace),
             is_paused: namespace.paused,
-            is_retired: namespace.retired,
             is_used_up: rest.left == 0,
             restart: namespace.shape.as_ref().filter(|_| status.left() > 0).and_then(kinds::restart),
             position,

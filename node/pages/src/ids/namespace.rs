@@ -39,6 +39,7 @@ struct NamespacePage<'a> {
     name: &'a NamespaceName,
     path: String,
     /// `None` if no allocator has answered.
+    is_retired: bool,
     facts: Option<Facts>,
     blocks: Blocks,
     /// Whether this node gets no new IDs from the allocators.
@@ -153,6 +154,7 @@ async fn render(
         name,
         path: path(name),
         is_cut_off: report.is_none() || node.contact != Some(Contact::Works),
+        is_retired: report.as_ref().is_some_and(|report| report.retired),
         facts: report.map(|report| Facts::new(&report, is_current, now_ms)),
         blocks,
         reserved: has_ids.then_some(reserved),

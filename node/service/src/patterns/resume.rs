@@ -63,7 +63,14 @@ impl ManagePatterns {
         let PatternStatus { spec, floor, paused, .. } = *pattern;
         Ok(Tenants {
             prefix: pattern.prefix.clone(),
-            template: Counter { spec, floor: spec.id(floor).unwrap_or(spec.limit), paused, compact: false, granted: 0 },
+            template: Counter {
+                spec,
+                floor: spec.id(floor).unwrap_or(spec.limit),
+                paused,
+                compact: false,
+                granted: 0,
+                retired: false,
+            },
             count: pattern.namespaces,
             max_count: change.max_namespaces.unwrap_or(pattern.max_namespaces),
             known: reports.into_iter().filter(|report| pattern.covers(&report.status.name)).map(tenant).collect(),
@@ -93,10 +100,12 @@ impl ManagePatterns {
     }
 }
 
-fn tenant(NamespaceReport { status, paused, shape, compact, .. }: NamespaceReport) -> (NamespaceName, Option<Counter>) {
+fn tenant(
+    NamespaceReport { status, paused, shape, compact, retired, .. }: NamespaceReport,
+) -> (NamespaceName, Option<Counter>) {
     let NamespaceStatus { name, spec, floor, totals, .. } = status;
     let floor = spec.id(floor).unwrap_or(spec.limit);
-    (name, shape.is_none().then_some(Counter { spec, floor, paused, compact, granted: totals.granted }))
+    (name, shape.is_none().then_some(Counter { spec, floor, paused, compact, granted: totals.granted, retired }))
 }
 
 impl From<ListError> for NamespaceError {

@@ -126,3 +126,21 @@ async fn an_export_is_recorded_and_its_retired_namespaces_stay_retired_and_skip_
     stint(&node, &["namespaces", "reinstate", "orders"]).await;
     assert!(next(&node.client(), "orders").await > lost + 1_000_000);
 }
+
+#[tokio::test]
+async fn a_retired_tenant_that_a_complete_list_leaves_out_stays_paused() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    assert_eq!(admin.post(PATTERNS, &json!({ "pattern": "t.*", "compact": true })).await.status, 201);
+    assert_eq!([next(&admin, "t.gone").await, next(&admin, "t.kept").await], [1, 1]);
+    set_retired(&admin, "t.gone", true).await;
+    let recovered = admin.post("/api/v1/cluster/recover", &json!({})).await.json();
+    let retired = recovered["namespaces"].as_array().unwrap().iter().filter(|it| it["retired"] == true);
+    assert_eq!(retired.map(|it| &it["name"]).collect::<Vec<_>>(), ["t.gone"]);
+    let list = json!({ "resume": true, "complete": true, "highest_ids": { "t.kept": 7 } });
+    let resumed = admin.patch(&format!("{PATTERNS}/t.*"), &list).await;
+    assert_eq!(resumed.status, 200, "{resumed:?}");
+    set_retired(&admin, "t.gone", false).await;
+    ask(&admin, "t.gone").await.problem(409, "namespace-paused");
+    assert_eq!(next(&admin, "t.kept").await, 8);
+}

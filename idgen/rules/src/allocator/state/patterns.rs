@@ -256,6 +256,8 @@ impl State {
         let paused: Vec<_> = self
             .covered(prefix)
             .filter(|(name, it)| self.is_paused(name) && self.shape(name).is_none() && range(it.spec) == range(spec))
+            // The rows of a retired tenant may be deleted, so the operator's tables don't show how far it has come.
+            .filter(|(name, _)| !self.is_retired(name))
             .map(|(name, it)| (name.clone(), it.floor))
             .collect();
         let template_floor = if pattern.paused { Some(pattern.template.floor) } else { None };

@@ -41,6 +41,8 @@ pub(crate) struct RecoveredNamespace {
     floor: u64,
     /// If it is paused: the command that resumes it, with placeholders in capitals.
     resume_with: Option<String>,
+    /// Whether it is retired, so that nobody waits for the end of its pause.
+    retired: bool,
 }
 
 /// Recover from a loss of data
@@ -73,7 +75,12 @@ pub(crate) async fn recover_cluster(
     let details = since_ms.map_or_else(|| "for any age".to_owned(), |ms| format!("since {}", UnixMs::from_clock(ms)));
     let recovering = recovery::recover(api.allocators.as_admin(&admin), loss);
     let outcomes = api.audit.record_for_allocators(&admin, "cluster.recover", details, recovering).await?;
-    let shown =
-        |Outcome { name, old_floor, floor, resume_with }| RecoveredNamespace { name, old_floor, floor, resume_with };
+    let shown = |Outcome { name, old_floor, floor, resume_with, retired }| RecoveredNamespace {
+        name,
+        old_floor,
+        floor,
+        resume_with,
+        retired,
+    };
     Ok(Json(RecoverResponse { namespaces: outcomes.into_iter().map(shown).collect() }))
 }

@@ -94,7 +94,10 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
 
 /// Only this command knows that the export was saved. A member merely knows that it has sent one.
 async fn record_time(allocators: &dyn Allocator) -> anyhow::Result<()> {
-    tokio::time::timeout(NOTED_WITHIN, submit(allocators, Command::NoteExport)).await??;
+    tokio::time::timeout(NOTED_WITHIN, submit(allocators, Command::NoteExport))
+        .await
+        .ok()
+        .context("the leader is older, or doesn't answer")??;
     Ok(())
 }
 

@@ -57,17 +57,23 @@ pub(super) fn print(outcomes: &[Outcome], console: &mut Console<'_>) -> anyhow::
         ("FLOOR", Align::Right),
         ("RESULT", Align::Left),
     ]);
-    for Outcome { name, old_floor, floor, resume_with } in outcomes {
+    for Outcome { name, old_floor, floor, resume_with, retired } in outcomes {
         let result = match resume_with {
             Some(_) => "paused",
             None if floor > old_floor => "skips ahead",
             None => "unchanged",
         };
-        table.row(&[name.clone(), old_floor.to_string(), floor.to_string(), result.to_owned()]);
+        table.row(&[
+            name.clone(),
+            old_floor.to_string(),
+            floor.to_string(),
+            format!("{result}{}", if *retired { " (retired)" } else { "" }),
+        ]);
     }
     console.print_lines(table.lines())?;
     // One command resumes all tenants of a pattern.
-    let commands: BTreeSet<_> = outcomes.iter().filter_map(|outcome| outcome.resume_with.as_deref()).collect();
+    let commands: BTreeSet<_> =
+        outcomes.iter().filter(|it| !it.retired).filter_map(|it| it.resume_with.as_deref()).collect();
     if !commands.is_empty() {
         console.print("\nTo resume the paused ones, see \"Resume a namespace\" in docs/running/backup.md:")?;
         console.print_lines(commands.into_iter().map(|command| format!("  {}", printable(command))))?;
