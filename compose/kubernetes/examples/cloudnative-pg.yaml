@@ -13,3 +13,6 @@ spec:
     synchronous:
       method: any
       number: 1
+      # Without this, the operator promotes the last instance even if only the two lost ones had the latest links.
+      # It needs CloudNativePG 1.28 or later.
+      failoverQuorum: true
