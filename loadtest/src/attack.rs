@@ -62,7 +62,7 @@ async fn stop_when_interrupted(run: &Run) -> Infallible {
 fn arguments(run: &Run) -> anyhow::Result<Vec<String>> {
     let options = &run.plan.options;
     // New users per second. goose measures the length of the run from the moment when all users have started.
-    let users_per_second = f64::from(options.users) / RAMP_UP.as_secs_f64();
+    let users_per_second = f64::from(options.users()) / RAMP_UP.as_secs_f64();
     let mut arguments: Vec<String> =
         ["--no-telnet", "--no-print-metrics", "--quiet", "--no-gzip"].map(str::to_owned).into();
     // goose creates a client for each user, which is replaced before its first request. Without this option, the client
@@ -70,7 +70,7 @@ fn arguments(run: &Run) -> anyhow::Result<Vec<String>> {
     arguments.push("--accept-invalid-certs".to_owned());
     // goose requires a host, and shows it in its report. Each request has its own URL.
     arguments.extend(["--host".to_owned(), run.plan.targets[0].name.clone()]);
-    arguments.extend(["--users".to_owned(), options.users.to_string()]);
+    arguments.extend(["--users".to_owned(), options.users().to_string()]);
     arguments.extend(["--increase-rate".to_owned(), users_per_second.to_string()]);
     // The scenario `urls` needs no time limit: it ends after the last line of its file.
     if run.plan.scenario != ScenarioName::Urls {

@@ -37,9 +37,10 @@ pub struct Options {
     #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "20s")]
     pub duration: Duration,
 
-    /// How many users there are, each with one request at a time
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub users: u32,
+    /// How many users there are, each with one request at a time [default: 16, and more if several --steady rates
+    /// need them]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub users: Option<u32>,
 
     /// Send this many requests per second, however slow the servers are, and time each from when it was due. With
     /// several rates (500,1000,2000), run each for --duration until one fails, to find the capacity
@@ -143,6 +144,10 @@ pub struct Options {
 }
 
 impl Options {
+    pub(crate) fn users(&self) -> u32 {
+        self.users.unwrap_or(16)
+    }
+
     /// The namespace of the scenario `ids`.
     pub(crate) fn namespace(&self) -> &str {
         self.namespace.as_deref().unwrap_or(if self.ordered { "loadtest-ordered" } else { "loadtest" })
@@ -279,7 +284,7 @@ fn mistake_in_schedule(options: &Options) -> Option<String> {
     if options.scenario == ScenarioName::Urls {
         return Some("the scenario `urls` has no --duration, which --steady needs: use --rate".to_owned());
     }
-    if usize::try_from(options.users).is_ok_and(|users| users < targets) {
+    if usize::try_from(options.users()).is_ok_and(|users| users < targets) {
         return Some(format!("--steady needs a user for each target: raise --users to at least {targets}"));
     }
     if !options.steady.is_sorted_by(|lower, higher| lower < higher) {

@@ -114,6 +114,9 @@ pub struct Summary {
     name: String,
     #[serde(skip)]
     details: Details,
+    /// Whether most requests were due while no user was free.
+    #[serde(skip)]
+    were_users_busy: bool,
 }
 
 /// The figures of a run with `--steady`.

@@ -102,14 +102,14 @@ impl Run {
         let Plan { options, targets, .. } = &plan;
         let duration = (plan.scenario != ScenarioName::Urls).then_some(options.duration);
         let late = options.p95.max(options.p99).map_or(LATE, |limit| limit.max(LATE));
-        let users = usize::try_from(options.users).unwrap_or(usize::MAX);
+        let users = usize::try_from(options.users()).unwrap_or(usize::MAX);
         Self {
             pacer: Pacer::new(pace, duration, targets.len(), plan.interruption.clone()),
             records,
             unfollowed: Unfollowed::new(targets.len()),
-            in_flight: InFlight::new(options.users),
+            in_flight: InFlight::new(options.users()),
             next_line: AtomicUsize::new(0),
-            aliases: Mutex::new(AliasRequests::new(options.users.min(MAX_REQUESTS_PER_ALIAS).into())),
+            aliases: Mutex::new(AliasRequests::new(options.users().min(MAX_REQUESTS_PER_ALIAS).into())),
             connections: Mutex::default(),
             start: Barrier::new(users),
             end: Barrier::new(users),
@@ -148,7 +148,7 @@ impl Run {
     /// Records that a user of `urls` has run out of lines. Returns whether it was the last one.
     pub(crate) fn finish_user(&self) -> bool {
         let finished = self.finished_users.fetch_add(1, Ordering::Relaxed) + 1;
-        finished >= usize::try_from(self.plan.options.users).unwrap_or(usize::MAX)
+        finished >= usize::try_from(self.plan.options.users()).unwrap_or(usize::MAX)
     }
 
     /// This run's alias for `number`. Aliases with odd numbers look like generated codes.

@@ -13,18 +13,24 @@ use reqwest::Url;
 use crate::cli::{NEEDS_URLS, Options, ScenarioName};
 use crate::connections::{self, Clients};
 use crate::interruption::Interruption;
+use crate::pace::Pace;
 use crate::report::{INTERRUPTED, Reports, Summary, console};
 use crate::run::{Plan, Records, Run};
 use crate::targets::{Target, namespace};
 use crate::verify::ids::IdRules;
 use crate::wire::Api;
-use crate::{attack, clean_up, targets};
+use crate::{attack, clean_up, targets, terminal};
 
 /// How long each scenario of the smoke test lasts. `urls` takes as long as it needs.
 const SMOKE_DURATION: Duration = Duration::from_secs(2);
 
 /// The smoke test uses one in this many lines of the file.
 const SMOKE_LINES: usize = 10;
+
+/// The most users that a search for the capacity gives itself.
+const MAX_ADDED_USERS: u32 = 4096;
+/// More users have helped if they brought this many times the answers.
+const WORTH_MORE_USERS: f64 = 1.1;
 
 /// What all runs of a session share.
 struct Session<'a> {
@@ -80,7 +86,7 @@ impl<'a> Session<'a> {
             "--clean-up needs an API key, because anonymous links can't be deleted: set --key-file or STINT_KEY"
         );
         let mut targets = targets::all(options, key.as_deref())?;
-        connections::allow_connections(options.users, targets.len())?;
+        connections::allow_connections(options.users(), targets.len())?;
         let api = Api::new(clients.create()?, key);
         let pages = targets::metrics_pages(options).await?;
         let lines = lines(options)?;
@@ -114,15 +120,14 @@ impl<'a> Session<'a> {
 
     /// Runs a scenario at each of its rates until one fails, and then cleans up.
     async fn scenario(&self, scenario: ScenarioName) -> anyhow::Result<Summary> {
-        let plan = self.plan(scenario);
+        let mut plan = self.plan(scenario);
         let rules = if scenario == ScenarioName::Ids { self.rules.clone() } else { IdRules::default() };
         let records = Arc::new(Records::new(rules));
         let paces = self.options.paces();
         let mut steps: Vec<Summary> = Vec::new();
         for &pace in &paces {
-            let run = Arc::new(Run::new(plan.clone(), pace, Arc::clone(&records)));
             let baseline = steps.iter().map(Summary::mean_service).min();
-            let step = Box::pin(load::run(&run, &self.pages, baseline)).await?;
+            let step = Box::pin(self.step(&mut plan, pace, &records, baseline)).await?;
             self.reports.write(&step)?;
             if paces.len() > 1 {
                 console::verdict(&step);
@@ -142,6 +147,36 @@ impl<'a> Session<'a> {
         }
         console::verdict(&summary);
         Ok(summary)
+    }
+
+    /// Runs one rate. In a search for the capacity without `--users`, a rate that fails while all users are busy runs
+    /// again with more, for as long as that brings more answers. Later rates keep these users.
+    async fn step(
+        &self,
+        plan: &mut Plan,
+        pace: Pace,
+        records: &Arc<Records>,
+        baseline: Option<Duration>,
+    ) -> anyhow::Result<Summary> {
+        let may_add_users = self.options.users.is_none() && self.options.steady.len() > 1;
+        let mut rate_before = 0.0;
+        loop {
+            let run = Arc::new(Run::new(plan.clone(), pace, Arc::clone(records)));
+            let step = Box::pin(load::run(&run, &self.pages, baseline)).await?;
+            let more = plan.options.users() * 4;
+            if !(may_add_users && step.may_lack_users())
+                || step.correct_per_second < rate_before * WORTH_MORE_USERS
+                || more > MAX_ADDED_USERS
+                || connections::allow_connections(more, plan.targets.len()).is_err()
+            {
+                return Ok(step);
+            }
+            terminal::warn(&format!(
+                "all {} users were busy, so this rate runs again with {more}",
+                plan.options.users()
+            ));
+            (plan.options.users, rate_before) = (Some(more), step.correct_per_second);
+        }
     }
 
     fn plan(&self, scenario: ScenarioName) -> Plan {

@@ -14,12 +14,19 @@ impl Summary {
         let holds_per_second = Some(holds.unwrap_or_default());
         let limited_by = failed.and_then(|step| step.limited_by);
         let clicks_counted = steps.iter().map(|step| step.clicks_counted).sum();
-        let mut settings = steps[0].details.settings.clone();
+        let mut settings = steps[steps.len() - 1].details.settings.clone();
         settings.insert("--steady", rates.iter().map(u32::to_string).collect::<Vec<_>>().join(","));
         let all = Self::of_all(steps[0].scenario, steps);
         let mut summary = Self { clicks_counted, limited_by, holds_per_second, capacity, ..all };
         summary.details.settings = settings;
         summary
+    }
+
+    /// Whether a step has failed only by being slow, and might pass with more users.
+    pub(crate) fn may_lack_users(&self) -> bool {
+        let is_slow = self.details.thresholds.iter().any(|it| it.is_about_speed() && !it.met);
+        let are_busy = self.limited_by.map_or(self.were_users_busy, |limit| limit == Limit::Users);
+        is_slow && are_busy && self.failed == 0 && !self.was_interrupted()
     }
 
     /// The rate of a step.

@@ -129,7 +129,7 @@ impl Details {
 
 fn settings(run: &Run) -> BTreeMap<&'static str, String> {
     let (scenario, options) = (run.plan.scenario, &run.plan.options);
-    let mut settings = BTreeMap::from([("--users", options.users.to_string())]);
+    let mut settings = BTreeMap::from([("--users", options.users().to_string())]);
     match run.pacer.pace {
         Pace::Free => {}
         Pace::Cap(rate) => drop(settings.insert("--rate", rate.to_string())),

@@ -79,6 +79,7 @@ impl Summary {
             limited_by,
             disturbances: details.disturbances.iter().map(sentence).collect(),
             notes,
+            were_users_busy: times.overdue > u64::midpoint(endings.sent(), endings.unsent),
             name: run.name(),
             details,
             ..Self::default()
@@ -165,7 +166,7 @@ fn advice(run: &Run, times: &Times, findings: &Findings, thresholds: &[Threshold
     match run.pacer.pace {
         Pace::Steady(rate) if was_too_slow || was_mostly_late => {
             let evidence = Evidence {
-                users: options.users,
+                users: options.users(),
                 targets: u32::try_from(run.plan.targets.len()).unwrap_or(u32::MAX),
                 rate,
                 unloaded: times.unloaded(),

@@ -57,7 +57,7 @@ pub(super) async fn run(run: &Arc<Run>, pages: &[Url], baseline: Option<Duration
 /// Runs the load, and meanwhile watches this machine and the servers.
 async fn load(run: &Arc<Run>, pages: &[Url]) -> anyhow::Result<Findings> {
     let plan = &run.plan;
-    let connecting = plan.clients.connect_users(&plan.targets, plan.options.users);
+    let connecting = plan.clients.connect_users(&plan.targets, plan.options.users());
     let Some(connections) = plan.interruption.cancels(connecting).await else { return Ok(Findings::default()) };
     *run.connections.lock() = connections?;
     let mut machine = LoadMachine::new();

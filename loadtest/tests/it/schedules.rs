@@ -95,10 +95,22 @@ async fn several_rates_stop_at_the_first_that_fails() {
 #[tokio::test(flavor = "multi_thread")]
 async fn too_few_users_are_not_taken_for_a_limit_of_the_servers() {
     let server = FakeServer::start(Defect::SlowRedirects).await;
-    let output =
-        command(&format!("--target {} --scenario follow --links 5 --duration 1s --steady 5,400", server.url)).await;
+    let output = command(&format!(
+        "--target {} --scenario follow --links 5 --duration 1s --steady 5,400 --users 16",
+        server.url
+    ))
+    .await;
     assert_eq!(output.summary()["capacity"], "Holds at least 5 a second; at 400, there were too few --users.");
     assert!(output.summary()["limited_by"] == "users" && output.stderr.contains("Raise --users to "), "{output:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_for_the_capacity_adds_the_users_that_it_needs() {
+    let server = FakeServer::start(Defect::SlowRedirects).await;
+    let output =
+        command(&format!("--target {} --scenario follow --links 5 --duration 2s --steady 5,400", server.url)).await;
+    assert_eq!(output.number("holds_per_second"), 400, "{output:?}");
+    assert!(output.stderr.contains("all 16 users were busy, so this rate runs again with 64"), "{output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -127,8 +139,11 @@ async fn a_server_that_refuses_many_requests_holds_no_rate() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_few_fast_answers_do_not_turn_too_few_users_into_a_limit_of_the_servers() {
     let server = FakeServer::start(Defect::MostlySlowRedirects).await;
-    let output =
-        command(&format!("--target {} --scenario follow --links 5 --duration 2s --steady 5,200", server.url)).await;
+    let output = command(&format!(
+        "--target {} --scenario follow --links 5 --duration 2s --steady 5,200 --users 16",
+        server.url
+    ))
+    .await;
     assert_eq!(output.summary()["capacity"], "Holds at least 5 a second; at 200, there were too few --users.");
 }
 
