@@ -52,5 +52,7 @@ pub(super) fn was_enter_pressed() -> bool {
 }
 
 fn is_in_foreground_of(terminal: impl AsFd) -> bool {
-    tcgetpgrp(terminal) == Ok(rustix::process::getpgrp())
+    // A process group outside this PID namespace has the number 0, on which rustix's `getpgrp` panics. The terminal's
+    // group then lies outside too, so `tcgetpgrp` fails first.
+    tcgetpgrp(terminal).is_ok_and(|group| group == rustix::process::getpgrp())
 }
