@@ -4,9 +4,11 @@
 mod advice;
 mod certificates;
 mod losses;
+mod promotion;
 mod rollback;
 
 use serde::Serialize;
+use stint_model::domain::database::Cause;
 use stint_service::cluster::{Feature, FeatureStatus, Finding, Overview};
 use utoipa::ToSchema;
 
@@ -20,7 +22,7 @@ pub struct Diagnosis {
     /// The most important finding in one sentence, or that there is none.
     #[schema(example = "All is well.")]
     pub summary: String,
-    /// Which servers may fail without harm. `null` if there are findings.
+    /// Which servers may fail without harm, and whether replication is synchronous. `null` if there are findings.
     pub spare: Option<String>,
     /// The node that made the diagnosis. `null` if `stint doctor` has tried the connections itself.
     pub node: Option<String>,
@@ -60,7 +62,12 @@ impl From<&Overview> for Diagnosis {
             [] => Verdict::Pass,
             _ => Verdict::Warn,
         };
-        let findings: Vec<_> = findings.iter().map(Advice::about).collect();
+        let mut findings: Vec<_> = findings.iter().map(Advice::about).collect();
+        if let Some(database) = &overview.database
+            && let Some(advice) = findings.iter_mut().find(|advice| advice.kind == Cause::NoPrimary.name())
+        {
+            advice.weigh_promotion(database);
+        }
         let features = overview.features();
         Self {
             status,
@@ -115,14 +122,22 @@ fn spare(overview: &Overview) -> String {
     };
     let spare = [count(overview.spare_allocators(), "allocator"), count(overview.spare_replicas(), "replica")];
     let spare = spare.into_iter().flatten().collect::<Vec<_>>().join(" and ");
-    if spare.is_empty() {
-        return "But no server may fail, because there is no spare one.".to_owned();
-    }
-    let is_synchronous = overview.database.as_ref().is_some_and(|database| database.standbys.is_some());
-    let limit = match overview.spare_replicas() {
-        _ if !is_synchronous => "",
-        0 => " But new links wait for a synchronous replica, and stop while it is down.",
-        _ => " New links wait for a synchronous replica, so they stop if more replicas fail.",
+    let spare = if spare.is_empty() {
+        "But no server may fail, because there is no spare one.".to_owned()
+    } else {
+        format!("Even if {spare} failed, nobody would notice.")
     };
-    format!("Even if {spare} failed, nobody would notice.{limit}")
+    let replication = match &overview.database {
+        Some(database) if database.is_synchronous && overview.spare_replicas() == 0 => {
+            " New links wait for a synchronous replica, and stop while it is down."
+        }
+        Some(database) if database.is_synchronous => {
+            " New links wait for a synchronous replica, so they stop if more replicas fail."
+        }
+        Some(database) if !database.replicas.is_empty() => {
+            " Replication is asynchronous, so a failover can lose the latest links."
+        }
+        _ => "",
+    };
+    spare + replication
 }

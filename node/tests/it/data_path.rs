@@ -10,6 +10,7 @@ mod forks;
 mod managed;
 mod migrating;
 mod privileges;
+mod promotions;
 mod redis_services;
 mod refusals;
 mod replicas;

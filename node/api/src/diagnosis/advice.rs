@@ -367,10 +367,8 @@ impl Advice {
     /// answer, because a promotion while the primary runs loses data.
     fn about_database(WriteBlocker { cause, detail }: &WriteBlocker) -> Self {
         let (fact, action) = match cause {
-            Cause::NoPrimary => (
-                "no primary of the database answers",
-                "Start the primary, or repair the network. If it is lost, keep it stopped and promote a replica.",
-            ),
+            // `weigh_promotion` adds what to do if it is lost.
+            Cause::NoPrimary => ("no primary of the database answers", "Start the primary, or repair the network."),
             Cause::NoStandby => {
                 ("the primary waits for a synchronous replica", "Start a replica. Leave the primary alone: it works.")
             }

@@ -17,6 +17,8 @@ pub struct Database {
     pub replicas: Vec<Replica>,
     /// `None` if commits wait for no replica.
     pub standbys: Option<Standbys>,
+    /// Whether commits waited for a replica when the primary last answered. If it never has, the replicas' settings say.
+    pub is_synchronous: bool,
     /// The primary's connection limit, and what the nodes need. `None` if the primary doesn't reveal these numbers.
     pub connections: Option<ConnectionBudget>,
     /// Why the primary refuses new connections, although those that are open still work.
@@ -42,6 +44,9 @@ pub struct Replica {
     pub was_primary: bool,
     /// The replication lag, if the server is a replica and the lag is known.
     pub lag: Option<Duration>,
+    /// How many bytes of the write-ahead log the server hasn't received, if it is a replica that answers. They are counted
+    /// up to the furthest position that this node has seen on the primary or on any replica.
+    pub missing_bytes: Option<u64>,
     /// Why the node doesn't read from this server. `None` if it does.
     pub exclusion: Option<String>,
 }

@@ -65,6 +65,7 @@ fn healthy() -> Overview {
         was_primary: false,
         exclusion: None,
         lag: None,
+        missing_bytes: None,
     };
     let primary = Some("db-1:5432".to_owned());
     Overview {

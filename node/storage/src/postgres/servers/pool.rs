@@ -14,6 +14,7 @@ use sqlx::postgres::{PgConnectOptions, PgPool};
 use tokio::time::{Instant, timeout};
 
 use super::check::{Lineage, check_primary};
+use super::record::TimelineRecord;
 use crate::postgres::connection::{ANSWERED_WITHIN, no_answer, pool_options, set_up};
 
 /// A connection that was idle for longer is tested before it is used, because firewalls and restarts close idle
@@ -44,18 +45,21 @@ struct WrongServer;
 
 impl Pool {
     /// A pool of up to `size` connections, which are opened when they are needed. With `primary`, a new connection is
-    /// only accepted if it leads to the primary of that database cluster and timeline, because a host name may lead to
-    /// another server since the last check.
-    pub(super) fn new(options: PgConnectOptions, size: u32, primary: Option<Lineage>) -> Self {
+    /// only accepted if it leads to the primary with that database cluster, timeline and timeline record, because a
+    /// host name may lead to another server since the last check.
+    pub(super) fn new(options: PgConnectOptions, size: u32, primary: Option<(Lineage, TimelineRecord)>) -> Self {
         let signs = Arc::new(Signs { is_silent: AtomicBool::new(false), last_use: Mutex::new(Instant::now()) });
         let [opened, taken, returned] = [(); 3].map(|()| Arc::clone(&signs));
         let connections = pool_options(size)
             .after_connect(move |connection, _| {
                 opened.note_use();
+                let primary = primary.clone();
                 Box::pin(async move {
-                    if let Some(lineage) = primary {
-                        let found = check_primary(connection, lineage).await?;
-                        found.ok_or_else(|| sqlx::Error::Configuration(Box::new(WrongServer)))?;
+                    if let Some((lineage, record)) = primary
+                        && (check_primary(connection, lineage).await?.is_none()
+                            || record.is_contradicted_by(TimelineRecord::read(connection).await?.as_ref()))
+                    {
+                        return Err(sqlx::Error::Configuration(Box::new(WrongServer)));
                     }
                     set_up(connection).await
                 })

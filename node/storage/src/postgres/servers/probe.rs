@@ -38,8 +38,6 @@ pub(super) struct Probe<'a> {
     schema_warnings: Vec<Warning>,
     /// Why the server has rejected the last new connection.
     refusal: Option<String>,
-    /// Whether checks of a primary read its timeline record too, as those of a replica always do.
-    pub(super) reads_record: bool,
 }
 
 impl<'a> Probe<'a> {
@@ -56,7 +54,6 @@ impl<'a> Probe<'a> {
             sequence_warning: None,
             schema_warnings: Vec::new(),
             refusal: None,
-            reads_record: false,
         }
     }
 
@@ -136,7 +133,7 @@ impl<'a> Probe<'a> {
                 Err(sqlx::Error::Database(_)) => {}
                 warnings => self.schema_warnings = warnings?,
             }
-        } else if self.reads_record {
+        } else {
             // Not in the same check as the statements above, which take most of the deadline on a distant server.
             found.record = TimelineRecord::read(connection).await?;
         }

@@ -87,6 +87,12 @@ impl TimelineRecord {
         }
     }
 
+    /// Whether a server on which [`Self::read`] has `found` this is another server than the one with this record. A
+    /// table that is locked or unreadable proves nothing.
+    pub(super) fn is_contradicted_by(&self, found: Option<&Self>) -> bool {
+        found.is_some_and(|found| found.number() > 0 && found != self)
+    }
+
     /// The timeline, including its offset, or 0.
     pub(super) fn number(&self) -> u32 {
         self.0.split(' ').next().and_then(|number| number.parse().ok()).unwrap_or(0)

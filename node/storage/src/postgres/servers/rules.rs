@@ -15,8 +15,9 @@
 //!
 //! [`check_primary_in_use`] gives up the primary in these cases:
 //!
-//! 1. **It has another role, cluster or timeline, or is read-only.** It was demoted, or its address now leads to
-//!    another server, whose history nobody has checked.
+//! 1. **It has another role, cluster, timeline or timeline record, or is read-only.** It was demoted, or its address
+//!    now leads to another server, whose history nobody has checked. If two replicas of one primary were promoted, only
+//!    the record tells them apart.
 //! 2. **A check fails, or two checks in a row time out.** One timeout isn't enough, because the server may only be
 //!    busy, or a firewall may have dropped the connection.
 //! 3. **A possible primary of its cluster, or the register, shows a higher timeline.** There has been a failover, and
@@ -71,12 +72,11 @@
 //!   database.
 //! - `Servers::writable_primary` refuses writes while commits are stuck waiting for a standby.
 //! - `Servers::report_failure` drops the primary as soon as a statement finds it read-only, or refusing connections.
-//! - `Pool::new` checks the role, cluster and timeline of each new connection for writing.
+//! - `Pool::new` checks the role, cluster, timeline and timeline record of each new connection for writing.
 //! - `Servers::judge_answer` checks the timeline record that comes with each lookup on a replica.
 //! - `Servers::check_is_current` confirms no API key or session on servers that a failover has left behind, and
 //!   `Servers::replica` asks those last.
 //! - `Servers::later_timeline` tells the caches of a failover while there is no primary.
-//! - `State::needs_record_of` has the primary's record read again when a replica has another one.
 //! - `Tracker::learn` marks the cluster as foreign when the register shows that an operator has adopted another
 //!   database.
 //! - `RoundTrips::is_distant` makes lookups prefer the primary to a distant replica.
@@ -100,7 +100,9 @@ pub(super) fn check_primary_in_use(state: &State) -> Result<(), PrimaryLost> {
     let Some((index, lineage)) = state.in_use() else { return Ok(()) };
     let seen = &state.seen[index];
     if let Some(Ok(check)) = &seen.check {
-        if check.lineage() != Some(lineage) {
+        // A check that began before this node wrote the record may have read the previous one.
+        let is_fresh = state.record_since.is_none_or(|since| check.at > since);
+        if check.lineage() != Some(lineage) || (is_fresh && state.record.is_contradicted_by(check.record.as_ref())) {
             return Err(PrimaryLost::Changed);
         }
         if !seen.is_writable() {

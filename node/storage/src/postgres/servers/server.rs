@@ -16,6 +16,7 @@ use super::address::{Address, Notes};
 use super::check::Lineage;
 use super::pool::Pool;
 use super::probe_error::ProbeError;
+use super::record::TimelineRecord;
 
 /// How long connecting may take.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -104,9 +105,8 @@ impl Server {
         self.options().disable_statement_logging().connect().await
     }
 
-    /// Creates a connection pool. With `primary`, the pool is for writing, and only accepts connections to the primary
-    /// of that cluster and timeline.
-    pub(super) fn pool(&self, size: u32, primary: Option<Lineage>) -> Pool {
+    /// Creates a connection pool. With `primary`, the pool is for writing, and only accepts connections to that primary.
+    pub(super) fn pool(&self, size: u32, primary: Option<(Lineage, TimelineRecord)>) -> Pool {
         Pool::new(self.options(), size, primary)
     }
 }

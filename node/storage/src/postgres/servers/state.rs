@@ -53,6 +53,8 @@ pub(super) struct State {
     /// The role's limits at the primary's last successful check. The connection limit may explain why there is no
     /// primary now.
     pub(super) allowance: Option<Allowance>,
+    /// Whether the primary's commits waited for a replica at its last successful check.
+    pub(super) was_synchronous: Option<bool>,
     pub(super) history: History,
     /// When the primary's clock was last read, and its reading in Unix milliseconds.
     clock: Option<(Instant, u64)>,
@@ -75,6 +77,8 @@ pub(super) struct ServerState {
     pub(super) lag: Option<Duration>,
     /// Why the server is excluded from reads. `None` if it is used for reads.
     pub(super) exclusion: Option<Exclusion>,
+    /// Whether the log doesn't mention the exclusion yet.
+    pub(super) is_exclusion_unreported: bool,
     pub(super) round_trips: RoundTrips,
     pub(super) is_distant: bool,
     pub(super) failed_lookups: FailureTracker,
@@ -104,12 +108,6 @@ impl State {
     pub(super) fn database_ms(&self) -> Option<u64> {
         let (told_at, unix_ms) = self.clock?;
         Some(unix_ms + u64::try_from(told_at.elapsed().as_millis()).ok()?)
-    }
-
-    /// Whether the next check of a primary should read its timeline record. That of the primary in use is known, but if
-    /// a replica has another one, a node that shares no timelines with this one may have replaced it.
-    pub(super) fn needs_record_of(&self, index: usize) -> bool {
-        self.current != Some(index) || self.seen.iter().any(|seen| seen.is_replica() && seen.record != self.record)
     }
 
     /// Uses a server for reads until it can be written to.
@@ -165,19 +163,11 @@ impl State {
         }
     }
 
-    /// Takes the WAL position, the clock and the record from the last check of the primary in use.
+    /// Takes the WAL position, the clock and the kind of replication from the last check of the primary in use.
     pub(super) fn update_primary(&mut self, index: usize) {
         let Some(Ok(check)) = &self.seen[index].check else { return };
         let Role::Primary { position, .. } = check.role else { return };
-        // A check that began before this node wrote the record may have read the previous one. With that, the node
-        // would exclude the replicas that follow the primary, and read those that have forked.
-        let is_fresh = self.record_since.is_none_or(|since| check.at > since);
-        if let Some(record) = &check.record
-            && record.number() > 0
-            && is_fresh
-        {
-            self.record = record.clone();
-        }
+        self.was_synchronous = Some(check.standbys.is_some());
         self.clock = Some((check.answered_at, check.unix_ms));
         self.allowance = check.allowance;
         self.history.note(check.at, position);

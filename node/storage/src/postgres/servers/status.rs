@@ -6,6 +6,7 @@ use stint_model::domain::database::{Cause, Database, Replica, Standbys, WriteBlo
 use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};
+use super::rules::is_our_cluster;
 use super::state::{ServerState, State};
 use super::{ProbeError, Servers};
 
@@ -38,12 +39,14 @@ impl Servers {
     fn status_in(&self, state: &State) -> ServersStatus {
         let in_use = state.in_use();
         let others = self.tracker.servers.iter().zip(&state.seen).enumerate();
+        let furthest = state.seen.iter().filter_map(|seen| received(state, seen)).fold(state.last_position(), u64::max);
         let replica = |(_, (server, seen)): (usize, (&super::Server, &ServerState))| Replica {
             server: server.name.clone(),
             is_reachable: matches!(seen.check, Some(Ok(_))),
             takes_writes: seen.is_writable(),
             was_primary: seen.was_primary,
             lag: seen.lag,
+            missing_bytes: received(state, seen).map(|position| furthest - position),
             exclusion: seen.exclusion.as_ref().map(ToString::to_string),
         };
         ServersStatus {
@@ -77,6 +80,9 @@ impl Servers {
                 .map(|detail| WriteBlocker { cause, detail })
                 .or_else(|| self.write_blocker_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
+            is_synchronous: state
+                .was_synchronous
+                .unwrap_or_else(|| state.seen.iter().any(|seen| seen.commits() != Commits::Local)),
             clock_offset_ms: check.and(state.database_ms()).and_then(|ms| clock.unix_ms().checked_signed_diff(ms)),
             warnings,
             old_snapshot: check.and_then(|check| check.old_snapshot.clone()),
@@ -123,6 +129,14 @@ impl Servers {
         });
         reasons.collect::<Vec<_>>().join("; ")
     }
+}
+
+/// How far a replica of this cluster has received the write-ahead log. A promotion replays all of that first.
+fn received(state: &State, seen: &ServerState) -> Option<u64> {
+    let Some(Ok(check @ Check { role: Role::Replica(progress), shows_log: true, .. })) = &seen.check else {
+        return None;
+    };
+    is_our_cluster(state, check.system).then(|| progress.received.unwrap_or(0).max(progress.replayed))
 }
 
 fn why_not_primary(seen: &ServerState) -> Cause {

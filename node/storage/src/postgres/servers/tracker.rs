@@ -23,8 +23,11 @@ use super::record::TimelineRecord;
 use super::rotation::ReadReplica;
 use super::rules;
 use super::server::Server;
-use super::state::{Candidate, State};
+use super::state::{Candidate, ServerState, State};
 use super::succession::era;
+
+/// How long a healthy replica may take to replay a new timeline record, and a check to find it there.
+const RECORD_ARRIVES_WITHIN: Duration = Duration::from_secs(5);
 
 /// What the watchers, the task that chooses the primary, and callers share.
 #[derive(Debug)]
@@ -125,7 +128,7 @@ impl Tracker {
         // If the health check's connection has timed out, the pool's connections probably hang too.
         if seen.slow_checks > 0 || self.primary().is_some_and(|primary| primary.watched.is_silent()) {
             tracing::warn!(server = %server.name, "connections to the primary don't answer: opening new ones");
-            let pool = server.pool(self.pool_size, state.last.map(|(_, lineage)| lineage));
+            let pool = server.pool(self.pool_size, state.last.map(|(_, lineage)| (lineage, state.record.clone())));
             self.replace(Some(Primary::new(pool, state.timeline)));
         } else if let Some(primary) = self.primary() {
             primary.pool.set_connect_options(server.options());
@@ -224,7 +227,8 @@ impl Tracker {
         // Adds the WAL position of the new primary to the history, before replicas are compared with it.
         state.update_primary(index);
         self.update_rotation(state);
-        self.install(Some(Primary::new(self.servers[index].pool(self.pool_size, Some(lineage)), timeline)));
+        let pool = self.servers[index].pool(self.pool_size, Some((lineage, state.record.clone())));
+        self.install(Some(Primary::new(pool, timeline)));
     }
 
     fn replace(&self, primary: Option<Primary>) {
@@ -256,10 +260,12 @@ impl Tracker {
         }
         let verdicts = rules::read_verdicts(state, &state.primary_view(now, self.max_lag));
         let mut rotation = Vec::new();
+        let is_record_new = state.record_since.is_some_and(|since| now - since < RECORD_ARRIVES_WITHIN);
         for (index, verdict) in verdicts {
             let seen = &mut state.seen[index];
-            self.report_rotation(index, seen.exclusion.as_ref(), verdict.as_ref().err());
+            let was_read = seen.exclusion.is_none();
             seen.exclusion = verdict.err();
+            self.report_rotation(index, seen, was_read, is_record_new);
             // Connections from before an outage are useless after it.
             if let Some(pool) = seen.pool.take_if(|pool| seen.exclusion.is_some() || pool.is_silent()) {
                 pool.close();
@@ -329,13 +335,21 @@ impl Tracker {
     }
 
     /// Logs only when a server enters or leaves the rotation, because the lag in a verdict changes with every check.
-    fn report_rotation(&self, index: usize, was: Option<&Exclusion>, is: Option<&Exclusion>) {
+    ///
+    /// Right after a node has recorded a new timeline, even a healthy replica lacks that record at its last check. So
+    /// that exclusion is logged only if it lasts.
+    fn report_rotation(&self, index: usize, seen: &mut ServerState, was_read: bool, is_record_new: bool) {
         let server = &self.servers[index].name;
-        match (was, is) {
-            (None, Some(why)) => {
-                tracing::warn!(%server, why = why.to_string(), "a database server is no longer used for reads");
+        let is_unreported = std::mem::take(&mut seen.is_exclusion_unreported);
+        match &seen.exclusion {
+            None if !was_read && !is_unreported => tracing::info!(%server, "a database server is used for reads"),
+            Some(why) if was_read || is_unreported => {
+                if is_record_new && matches!(why, Exclusion::OlderRecord { .. }) {
+                    seen.is_exclusion_unreported = true;
+                } else {
+                    tracing::warn!(%server, why = why.to_string(), "a database server is no longer used for reads");
+                }
             }
-            (Some(_), None) => tracing::info!(%server, "a database server is used for reads"),
             _ => {}
         }
     }

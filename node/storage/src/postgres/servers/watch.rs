@@ -32,7 +32,6 @@ pub(super) async fn watch(tracker: Arc<Tracker>, index: usize, stop: Cancellatio
                 // After a switchover, the old connection leads to the promoted server, but the name may lead to a replica.
                 probe.renew(CONNECTION_AGE).await;
             }
-            probe.reads_record = tracker.state().needs_record_of(index);
             let check = probe.check().await;
             if let Some(budget) = check.as_ref().ok().and_then(|check| Some(check.allowance?.budget(tracker.pool_size)))
             {

@@ -78,7 +78,8 @@ async fn a_connection_that_leads_to_another_server_or_timeline_is_refused() {
     let configured = options(&[&server], &[]).servers().unwrap().remove(0);
     let system = server.execute("SELECT system_identifier FROM pg_control_system()").parse().unwrap();
     let lets_in = async |system, timeline| {
-        let pool = configured.pool(1, Some(super::super::check::Lineage { system, timeline, shows_log: true }));
+        let lineage = super::super::check::Lineage { system, timeline, shows_log: true };
+        let pool = configured.pool(1, Some((lineage, super::super::record::TimelineRecord::default())));
         pool.connections.acquire().await.is_ok()
     };
     assert!(lets_in(system, 1).await);

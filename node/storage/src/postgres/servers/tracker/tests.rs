@@ -199,16 +199,26 @@ async fn beside_a_primary_only_its_own_record_counts() {
         tracker.record(2, with(progress, value));
         assert!(exclusion(&tracker).starts_with(expected), "{}", exclusion(&tracker));
     }
-    assert!(tracker.state().needs_record_of(0));
-    pass(1).await;
-    tracker.record(0, Ok(Check { record: Some(TimelineRecord::new(Some("1 0 815"))), ..primary(1, 100).unwrap() }));
-    assert_eq!(exclusion(&tracker), "", "another node has replaced the primary's record");
-    assert!(!tracker.state().needs_record_of(0));
     tracker.record(2, with(Progress { replayed: 100, ..Progress::default() }, None));
     tracker.record(0, unreachable(false));
     assert_eq!(exclusion(&tracker), "", "there is no primary");
-    tracker.record(1, with(Progress { replayed: 100, ..Progress::default() }, Some("1 0 815")));
+    tracker.record(1, replica(100));
     assert!(exclusion(&tracker).contains("another server has the last primary's timeline"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_primary_with_another_record_is_dropped() {
+    let tracker = with_primary();
+    let with = |record| Check { record, ..primary(1, 200).unwrap() };
+    let other = Some(TimelineRecord::new(Some("1 0 815")));
+    let begun_earlier = with(other.clone());
+    pass(1).await;
+    for check in [begun_earlier, with(None), with(Some(TimelineRecord::default()))] {
+        tracker.record(0, Ok(check));
+        assert!(tracker.has_primary());
+    }
+    tracker.record(0, Ok(with(other)));
+    assert!(!tracker.has_primary());
 }
 
 #[tokio::test(start_paused = true)]

@@ -149,8 +149,8 @@ impl Cluster {
         }
     }
 
-    /// The result of a health check. A replica's check always reads the record.
-    pub(super) fn check(&self, at: usize, reads_record: bool) -> Result<Check, ProbeError> {
+    /// The result of a health check.
+    pub(super) fn check(&self, at: usize) -> Result<Check, ProbeError> {
         let machine = &self.machines[at];
         let Entry { timeline, position, .. } = machine.head();
         if machine.is_silent {
@@ -158,7 +158,6 @@ impl Cluster {
         }
         let record = Some(TimelineRecord::new(Some(&machine.record())));
         if machine.is_primary() {
-            let record = if reads_record { record } else { None };
             return Ok(Check { record, ..check(Role::Primary { timeline, position, writable: true }) });
         }
         let source = self.source(at).map(Machine::head);

@@ -162,13 +162,13 @@ impl World {
 
     fn ask(&self, address: usize) -> Answer {
         let at = self.addresses[address];
-        let reads_record = self.node.tracker.state().needs_record_of(address);
-        (self.cluster.check(at, reads_record), self.cluster.machines[at].head().writer)
+        (self.cluster.check(at), self.cluster.machines[at].head().writer)
     }
 
     fn check(&mut self, address: usize) {
         let (check, writer) = self.delayed[address].take().unwrap_or_else(|| self.ask(address));
         let role = check.as_ref().ok().map(|check| check.role.clone());
+        let is_fresh = check.as_ref().is_ok_and(|check| Some(check.at) > self.node.tracker.state().record_since);
         let had_primary = self.node.tracker.has_primary();
         let before = self.lags();
         self.node.tracker.record(address, check);
@@ -177,8 +177,10 @@ impl World {
             && let Some(Role::Primary { position, .. }) = role
         {
             self.positions.push((Instant::now(), position));
-            // The address now leads to another primary whose timeline has the same number.
-            self.has_hidden_loss |= writer != self.chosen_log.last().unwrap().writer;
+            let is_other = writer != self.chosen_log.last().unwrap().writer;
+            assert!(!(is_other && is_fresh), "the primary's address leads to another server on the same timeline");
+            // The node can't judge a check that began before it chose its primary.
+            self.has_hidden_loss |= is_other;
         }
         if !had_primary && self.used.is_some() {
             for pair in before.into_iter().zip(self.lags()) {
@@ -223,7 +225,7 @@ impl World {
     /// Imitates `Chooser::take`. [`Cause::Rejected`] stands for a server that has diverged.
     fn take(&mut self, tracker: &Tracker, candidate: Candidate, may_renumber: bool) -> Result<(), Cause> {
         let at = self.addresses[candidate.0];
-        if self.cluster.check(at, false).ok().and_then(|check| check.lineage()) != Some(candidate.1) {
+        if self.cluster.check(at).ok().and_then(|check| check.lineage()) != Some(candidate.1) {
             return Err(Cause::Starting);
         }
         if self.used.is_none_or(|used| used.timeline != self.cluster.machines[at].timeline()) {
@@ -349,6 +351,18 @@ impl World {
         assert_eq!(status.primary.as_deref(), Some("one:5432"), "{status:?}");
         assert_eq!(self.node.tracker.rotation().len(), 2, "{status:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_address_that_moves_between_two_promoted_replicas_is_noticed() {
+    let mut world = World::new();
+    let move_to = |to| Event::MoveAddress { address: 0, to };
+    let failover = [Event::Round, Event::Promote(1), Event::Promote(2), move_to(1), Event::Round, Event::Round];
+    for event in failover.into_iter().chain([move_to(2), Event::Check { address: 0 }]) {
+        world.apply(event).await;
+    }
+    assert!(!world.node.tracker.has_primary());
+    world.recover().await;
 }
 
 proptest! {
