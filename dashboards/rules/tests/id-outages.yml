@@ -141,6 +141,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintIdsFailing",severity="page"}', value: 1}
 
+  # Postgres is down. Services get their IDs, but strangers send invented keys to both ports.
+  - name: StintIdsFailing, strangers
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="node"}', values: '1x80'}
+      - {series: 'stint_http_requests_total{job="stint-shortener",instance="node",route="/api/v1/ids",status="200"}', values: '0+50x80'}
+      - {series: 'stint_http_requests_total{job="stint-shortener",instance="node",route="/api/v1/ids",status="503"}', values: '_x7 50+50x72'}
+      - {series: 'stint_resp_commands_total{job="stint-shortener",instance="node",outcome="failed"}', values: '0x6 50+50x72'}
+      - {series: 'stint_id_stranger_failures_total{job="stint-shortener",instance="node",port="http"}', values: '0x6 50+50x72'}
+      - {series: 'stint_id_stranger_failures_total{job="stint-shortener",instance="node",port="resp"}', values: '0x6 50+50x72'}
+    promql_expr_test:
+      - {expr: *pages, eval_time: 6m, exp_samples: []}
+      - {expr: *pages, eval_time: 15m, exp_samples: []}
+
   # The only four requests fail.
   - name: StintIdsFailing, too few
     interval: 15s

@@ -243,3 +243,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintRulesFailing",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 50m, exp_samples: []}
+
+  # The first node crashes every 45 s. The second is upgraded, and rolled back five minutes later.
+  - name: StintNodeRestarting
+    interval: 15s
+    input_series:
+      - {series: 'process_start_time_seconds{job="stint-shortener",instance="s1"}', values: '1x2 46x2 91x2 136x2 181x100'}
+      - {series: 'process_start_time_seconds{job="stint-shortener",instance="s2"}', values: '1x4 _ 80x19 _ 390x100'}
+      - {series: 'process_start_time_seconds{job="postgres",instance="p"}', values: '0+15x100'}
+    promql_expr_test:
+      - expr: &restarting count by (instance) (ALERTS{alertname="StintNodeRestarting",alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{instance="s1"}', value: 1}
+      - {expr: *restarting, eval_time: 20m, exp_samples: []}

@@ -12,7 +12,7 @@ use stint_tasks::shares::Busy;
 use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{FailureTracker, Work};
 use stint_telemetry::losses::DroppedWork;
-use stint_telemetry::metrics::Registry;
+use stint_telemetry::metrics::{KeyFailures, Registry};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +28,8 @@ pub struct Failures {
     pub(crate) waits: Waits,
     pub(crate) refusals: Refusals,
     pub(crate) tracker: FailureTracker,
+    /// The alert on failing IDs subtracts these, so that nobody can page the operator with invented keys.
+    pub(crate) of_strangers: KeyFailures,
     /// See [`DroppedWork::Requests`].
     crowded_out: Counter,
     /// See [`DroppedWork::Downloads`].
@@ -41,6 +43,7 @@ impl Failures {
             waits: Waits::new(registry),
             refusals: Refusals::new(registry),
             tracker: registry.failures.clone(),
+            of_strangers: KeyFailures::of_strangers(registry),
             crowded_out: registry.loss(DroppedWork::Requests),
             cut_off: registry.loss(DroppedWork::Downloads),
         }

@@ -16,7 +16,7 @@ use stint_model::ports::coordination::Allocator;
 use stint_model::ports::trace::TraceContext;
 use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};
 use stint_telemetry::failing::{Purpose, Work};
-use stint_telemetry::metrics::{EndedKeyRefusals, Port, Registry};
+use stint_telemetry::metrics::{KeyFailures, Port, Registry};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
@@ -103,7 +103,7 @@ pub(crate) struct Refusals {
     /// only a few.
     unnamed: Mutex<Vec<(First, NamespaceName)>>,
     has_unnamed: Notify,
-    ended_keys: EndedKeyRefusals,
+    ended_keys: KeyFailures,
 }
 
 impl Refusals {
@@ -113,7 +113,7 @@ impl Refusals {
             unknown_keys: LogDeduplicator::default(),
             unnamed: Mutex::default(),
             has_unnamed: Notify::new(),
-            ended_keys: EndedKeyRefusals::new(registry),
+            ended_keys: KeyFailures::ended(registry),
         }
     }
 

@@ -9,8 +9,8 @@ use stint_model::domain::certificate::{ServedCertificate, TlsPort};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::{
-    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, EndedKeyRefusals, FallbackMetrics,
-    HttpMetrics, IdMetrics, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics,
+    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics,
+    IdMetrics, KeyFailures, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics,
     SignInMetrics, SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics, round_trip_metrics,
 };
 
@@ -59,7 +59,8 @@ fn register_all(registry: &Registry) {
     http.time("/{code}", Duration::ZERO);
     let admin = AdminMetrics::new(registry);
     AbandonedRequests::new(registry);
-    EndedKeyRefusals::new(registry);
+    KeyFailures::ended(registry);
+    KeyFailures::of_strangers(registry);
     admin.set_component("database", true);
     admin.set_works("redirects", 1.0);
     admin.set_write_blocker(None);

@@ -1,6 +1,6 @@
 //! The process, as reported by the kernel. The names are those that all Prometheus exporters use.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use metrics::{Gauge, Recorder as _};
 
@@ -22,6 +22,9 @@ pub(super) struct ProcessMetrics {
 impl ProcessMetrics {
     pub(super) fn new(registry: &Registry) -> Self {
         let gauge = |name, help| registry.plain_gauge(name, help);
+        // Set only once. The kernel's value moves whenever the clock is set, which would look like a restart.
+        gauge("process_start_time_seconds", "When the process started, in Unix time.")
+            .set(UNIX_EPOCH.elapsed().unwrap_or_default());
         Self {
             cpu_seconds: seconds(registry, CPU_SECONDS, "CPU time that the process has used."),
             stalled_seconds: seconds(
@@ -80,7 +83,9 @@ mod tests {
         let registry = Registry::new().unwrap();
         let text = registry.render();
         assert!(text.contains("# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total "), "{text}");
-        for name in ["process_resident_memory_bytes", "process_open_fds", "process_max_fds"] {
+        for name in
+            ["process_resident_memory_bytes", "process_open_fds", "process_max_fds", "process_start_time_seconds"]
+        {
             let line = text.lines().find_map(|line| line.strip_prefix(&format!("{name} ")));
             assert!(line.is_some_and(|value| value.parse::<f64>().unwrap() > 2.0), "{name}: {line:?}");
         }

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::fleet::Fleet;
+use crate::support::fleet::{Fleet, ready};
 use crate::support::{Client, Cluster, Program, RespClient, create_orders, eventually, free_address, in_parallel, run};
 
 async fn draw(client: &Client, namespace: &str) -> u16 {
@@ -143,6 +143,21 @@ async fn a_key_that_was_revoked_in_the_database_is_named() {
     assert_eq!(refusals(&fleet.allocators), ["forbidden http old \"blog\" -", "unauthorized http old \"blog\" -"]);
     assert!(!fleet.allocators.log("serve-1").contains("unknown or missing"), "a scanner gets no line");
     assert_eq!(ended_key_refusals(&fleet.nodes[0]).await, on_ports(1, 0));
+}
+
+#[tokio::test]
+async fn invented_keys_are_counted_apart_while_the_database_is_down() {
+    let (fleet, resp) = (Fleet::small(0).await, free_address());
+    let node = fleet.serve(1, &[("STINT_IDS__SOURCE", "postgres"), ("STINT_RESP__LISTEN", &resp)]).await;
+    ready(&node).await;
+    fleet.primary.crash();
+    let stranger = node.client().with_key(Some("stint_invented_by_a_stranger"));
+    assert_eq!(stranger.post("/api/v1/ids", &json!({ "namespace": "orders" })).await.status, 503);
+    assert!(RespClient::signed_in(&resp, "stint_invented_by_a_stranger").await.is_none());
+    for port in ["http", "resp"] {
+        let series = format!("stint_id_stranger_failures_total{{port=\"{port}\"}}");
+        assert_eq!(node.admin_client().sample(&series).await, Some(1), "{port}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

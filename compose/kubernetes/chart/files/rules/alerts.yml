@@ -127,21 +127,26 @@ groups:
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintredisportfailing'
 
       # The errors of an election leave the window before `for` has passed. A quota or a pause is no server error.
+      # Strangers are subtracted: while the database is down, any key that somebody has made up gets 503.
       - alert: StintIdsFailing
         expr: >-
           label_replace(
             sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[2m])
-              or rate(stint_requests_abandoned_total{use="ids",port="http"}[2m]))
+              or rate(stint_requests_abandoned_total{use="ids",port="http"}[2m])
+              or -rate(stint_id_stranger_failures_total{port="http"}[2m]))
             / sum(rate(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)"}[2m])
               or rate(stint_requests_abandoned_total{use="ids",port="http"}[2m])) > 0.05
             and sum(increase(stint_http_requests_total{route=~"/api/v1/(ids|namespaces/.name./next)",status=~"5.."}[10m])
-              or increase(stint_requests_abandoned_total{use="ids",port="http"}[10m])) > 5,
+              or increase(stint_requests_abandoned_total{use="ids",port="http"}[10m])
+              or -increase(stint_id_stranger_failures_total{port="http"}[10m])) > 5,
             "port", "http", "", "")
           or label_replace(
-            sum(rate(stint_resp_commands_total{outcome="failed"}[2m]) or rate(stint_requests_abandoned_total{use="ids",port="resp"}[2m]))
+            sum(rate(stint_resp_commands_total{outcome="failed"}[2m]) or rate(stint_requests_abandoned_total{use="ids",port="resp"}[2m])
+              or -rate(stint_id_stranger_failures_total{port="resp"}[2m]))
             / sum(rate(stint_resp_commands_total[2m])) > 0.05
             and sum(increase(stint_resp_commands_total{outcome="failed"}[10m])
-              or increase(stint_requests_abandoned_total{use="ids",port="resp"}[10m])) > 5,
+              or increase(stint_requests_abandoned_total{use="ids",port="resp"}[10m])
+              or -increase(stint_id_stranger_failures_total{port="resp"}[10m])) > 5,
             "port", "resp", "", "")
         for: 3m
         labels: {severity: page}
@@ -190,6 +195,17 @@ groups:
             Prometheus can't scrape this node. The other nodes continue. If it is an exporter (postgres, redis), only
             the metrics of its server are missing.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnodedown'
+
+      # A node that is back within seconds escapes StintNodeDown. A rolling upgrade and its rollback restart it only twice.
+      - alert: StintNodeRestarting
+        expr: changes(process_start_time_seconds{job=~"stint-.+"}[15m]) >= 3
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} {{ $labels.instance }} has restarted {{ $value }} times in 15 minutes"
+          description: >-
+            The node probably crashes, or is killed for lack of memory. Each time, its open requests fail, and its
+            reserved IDs are skipped.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnoderestarting'
 
       # While a node starts, stops or looks for a new primary, it isn't ready for some seconds.
       - alert: StintNodeNotReady

@@ -63,7 +63,7 @@ impl Exchange<'_> {
         self.api.failures.refusals.note(&refused, problem);
     }
 
-    /// Counts a server error of a redirect or a new link, if the handler couldn't: because it was cancelled by the
+    /// Counts a server error of a redirect, a new link or an ID, if the handler couldn't: because it was cancelled by the
     /// timeout, or because it ended in the lookup of the sender.
     #[cold]
     pub(super) fn count_failure(&self, unconfirmed: Option<Unconfirmed>, has_timed_out: bool) {
@@ -71,6 +71,7 @@ impl Exchange<'_> {
         match (self.work().purpose, unconfirmed) {
             (Purpose::Redirects, _) if has_timed_out => metrics.failed.increment(1),
             (Purpose::NewLinks, Some(Unconfirmed::SeenBefore)) => metrics.create_failed.increment(1),
+            (Purpose::Ids, Some(Unconfirmed::Stranger)) => self.api.failures.of_strangers.count(Port::Http),
             // A bulk request counts each of its rows itself.
             (Purpose::NewLinks, None) if has_timed_out && self.route != BULK => metrics.create_failed.increment(1),
             _ => {}

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use stint_model::domain::access::ApiKeyHash;
+use stint_model::domain::identity::Credential;
 use stint_telemetry::episodes::milliseconds;
 use stint_telemetry::metrics::Port;
 
@@ -38,6 +39,13 @@ impl Session<'_> {
         let key = Key::invalid(self.commands.callers.former_sender(hash));
         self.commands.failures.refusals.note_invalid_key(&refused(&key));
         key
+    }
+
+    /// Notes that the database couldn't tell whether this API key works.
+    pub(super) fn note_unchecked_key(&self, hash: ApiKeyHash) {
+        if !self.commands.callers.has_seen(&Credential::Key { hash, team: None }) {
+            self.commands.failures.of_strangers.count(Port::Resp);
+        }
     }
 
     pub(super) fn not_signed_in(&self) -> Answer {
