@@ -10,6 +10,7 @@
 //! admin.key  the bootstrap API key
 //! stint.db   links (SQLite, with its -wal and -shm files)
 //! raft/      the allocator's log and snapshots
+//! CLEANED    when expired data was last deleted, to recognize a wrong clock
 //! MOVED      where `stint move` has taken the data
 //! ```
 
@@ -127,6 +128,11 @@ impl DataDir {
     /// The file in which an allocator records administrative commands.
     pub fn audit_log(&self) -> PathBuf {
         self.path.join("audit.log")
+    }
+
+    /// The file with the time of the last clean-up.
+    pub fn last_cleanup(&self) -> PathBuf {
+        self.path.join("CLEANED")
     }
 
     /// The bootstrap API key's file.

@@ -3,6 +3,7 @@
 //! Imports go one way: the server and the router use the API (`routes`), which uses `html`. All other modules are below
 //! these. The pages for people are a crate of their own, whose routes the router is given.
 
+pub mod anonymous;
 pub mod brand;
 pub mod capacity;
 mod context;

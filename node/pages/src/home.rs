@@ -78,11 +78,20 @@ struct Submission {
     needs_password: String,
 }
 
-async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone) -> Result<Response, Problem> {
+async fn show(
+    State(api): State<Arc<Api>>,
+    session: Option<Session>,
+    zone: Zone,
+    request: Request,
+) -> Result<Response, Problem> {
     Ok(match (&api.settings.home_url, session) {
         (Some(url), None) => send_to(url),
         (_, Some(session)) if session.permit::<ReadLinks>().is_ok() => links::first_page(&api, &session, &zone).await?,
-        (_, session) => page(StatusCode::OK, &Home::empty(&api, session.as_ref(), &zone).await),
+        (_, Some(session)) => page(StatusCode::OK, &Home::empty(&api, Some(&session), &zone).await),
+        (None, None) => {
+            let can_create = api.settings.anonymous_create.includes(request.uri(), request.headers());
+            page(StatusCode::OK, &Home { can_create, ..Home::empty(&api, None, &zone).await })
+        }
     })
 }
 
@@ -118,7 +127,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     let (mut parts, body) = request.into_parts();
     refuse_other_sites(&api, &parts.headers)?;
     let session = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, &api).await?;
-    if session.is_none() && !api.settings.anonymous_create {
+    if session.is_none() && !api.settings.anonymous_create.includes(&parts.uri, &parts.headers) {
         return Ok(signed_out(&api, &parts, body).await);
     }
     let creator = match SingleLinkCreator::from_request_parts(&mut parts, &api).await {
@@ -235,7 +244,7 @@ impl Home {
         let domains = session.map(|it| domain_choice::for_new_links(api, it.identity.caller)).unwrap_or_default();
         Self {
             layout: Layout::new(api, session, if session.is_some() { Section::Links } else { Section::Home }),
-            can_create: session.map_or(api.settings.anonymous_create, may_create),
+            can_create: session.is_none_or(may_create),
             advertises_ids: api.settings.advertises_ids && session.is_none(),
             editor: Editor { domains, ..Editor::new(api, form, zone) },
             once: hex::encode(random_128(&*api.entropy)),

@@ -23,6 +23,7 @@ use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::identity::{Credential, SESSION_LIFETIME};
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::keys::KeyEnd;
+use stint_service::passwords::TooManyTries;
 use stint_service::people::{PeopleError, SignedIn};
 use url::{Position, Url};
 
@@ -156,7 +157,7 @@ async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Reque
     if let (Some(address), Some(database)) = (&address, &site.database) {
         guesser.admit(api)?;
         match database.people.sign_in(account::party(), guesser.client, address, &password).await {
-            Err(error @ PeopleError::TooManyTries { retry_after }) => {
+            Err(error @ PeopleError::TooManyTries(TooManyTries { retry_after })) => {
                 api.failed_sign_ins.too_many_tries.increment(1);
                 let login = Login::new(&site, next, Some(address.clone())).await;
                 let shown =

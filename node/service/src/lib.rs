@@ -39,6 +39,7 @@ pub mod stats;
 pub mod targets;
 pub mod tasks;
 pub mod tiers;
+pub mod visits;
 pub mod warm_up;
 pub mod workers;
 pub mod writers;

@@ -3,6 +3,8 @@
 //! One hash takes 19 MiB and tens of milliseconds, and anybody can send passwords. So only one check and one hash of a
 //! new password run at a time. Waiting senders are served fairly.
 
+mod tries;
+
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -15,6 +17,8 @@ use stint_model::domain::alias::compose;
 use stint_model::domain::label::{LabelError, Title};
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_tasks::shares::{Busy, Party, Shares, Sizes};
+
+pub use self::tries::{PasswordTries, TooManyTries, Tries};
 
 /// How all our hashes begin. These are the defaults of the library, which follow OWASP's advice.
 const PARAMETERS: &str = "$argon2id$v=19$m=19456,t=2,p=1$";
@@ -64,9 +68,29 @@ impl Passwords {
     }
 
     /// Whether the password has this hash.
-    pub async fn check(&self, party: Party, Password(password): Password, hash: &str) -> Result<bool, Busy> {
-        let Ok(hash) = PasswordHash::new(hash) else { return Ok(false) };
-        let check = move || Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();
+    pub async fn check(&self, party: Party, password: Password, hash: &str) -> Result<bool, Busy> {
+        self.checking.compute(party, LONGEST_WAIT, password.checker(hash)).await
+    }
+
+    /// Like [`Self::check`], but a wrong password uses up one of the client's `tries`.
+    ///
+    /// A try isn't taken while the check waits, or else a class behind one address couldn't enter the right password at
+    /// the same time. Concurrent guesses still can't exceed the allowance, because only one check runs at a time.
+    pub async fn check_guess(
+        &self,
+        party: Party,
+        password: Password,
+        hash: &str,
+        tries: Tries,
+    ) -> Result<Result<bool, TooManyTries>, Busy> {
+        if let Err(refusal) = tries.check() {
+            return Ok(Err(refusal));
+        }
+        let is_right = password.checker(hash);
+        let check = move || {
+            tries.check()?;
+            if is_right() { Ok(true) } else { tries.take().map(|()| false) }
+        };
         self.checking.compute(party, LONGEST_WAIT, check).await
     }
 }
@@ -75,6 +99,12 @@ impl Password {
     /// The number of characters.
     pub fn length(&self) -> usize {
         self.0.chars().count()
+    }
+
+    /// The slow comparison with a hash, to be run on another thread.
+    fn checker(self, hash: &str) -> impl FnOnce() -> bool + use<> {
+        let hash = PasswordHash::new(hash);
+        move || hash.is_ok_and(|hash| Argon2::default().verify_password(self.0.as_bytes(), &hash).is_ok())
     }
 }
 

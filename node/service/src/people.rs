@@ -12,7 +12,6 @@ mod single_sign_on;
 pub mod teams;
 #[cfg(test)]
 mod tests;
-mod tries;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -29,11 +28,10 @@ use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 
-use self::tries::PasswordTries;
 use super::audit::{AuditLog, ChangeError};
 use super::keys::IdentifyCallers;
 use super::known_people::KnownPeople;
-use super::passwords::Passwords;
+use super::passwords::{PasswordTries, Passwords, TooManyTries};
 
 /// The shortest password of a person, in characters.
 pub const MIN_PASSWORD_LENGTH: usize = 12;
@@ -54,7 +52,7 @@ pub struct ManagePeople {
     passwords: Passwords,
     /// Limits how many passwords can wait to be checked or hashed.
     attempts: Shares,
-    tries: PasswordTries,
+    tries: Arc<PasswordTries>,
     strangers_lookups: Semaphore,
     /// Caches that at least one person has a password. It is never reset.
     has_passwords: AtomicBool,
@@ -96,8 +94,8 @@ pub enum PeopleError {
     #[error("the address or the password is wrong")]
     WrongPassword,
     /// This client has sent too many wrong passwords for this address. The password wasn't checked.
-    #[error("too many wrong passwords; try again in {retry_after} s")]
-    TooManyTries { retry_after: u64 },
+    #[error(transparent)]
+    TooManyTries(#[from] TooManyTries),
     /// A new password is too short or too long.
     #[error("use {MIN_PASSWORD_LENGTH} to 300 characters, without tabs and line breaks")]
     UnfitPassword,

@@ -21,7 +21,6 @@ mod paths;
 mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use quick_cache::sync::Cache;
 use stint_idgen::{Key, KeyCodec};
@@ -32,18 +31,15 @@ use stint_model::domain::short_domain::{DomainId, Place};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{LinkStore, NEXT_SERVER_AFTER, Replicas, StoreError, VisitOutcome};
-use stint_tasks::batch::{BatchError, Batcher};
+use stint_tasks::batch::BatchError;
 use stint_tasks::hedge::hedge;
-use tokio::time::{Instant, sleep};
 
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{AsOf, Tier, Tiers};
+use super::visits::CountVisits;
 
 /// How many times a read is tried while the link changes concurrently. In practice, retries are rare.
 const ATTEMPTS: usize = 8;
-/// How long a visitor waits for a locked link whose visit must be counted, and the longest pause between two attempts.
-const LOCKED_PATIENCE: Duration = Duration::from_secs(4);
-const LOCKED_PAUSE: Duration = Duration::from_millis(200);
 /// The capacity of the cache from codes to link keys: about 1 MB.
 const POPULAR_CODES: usize = 16_384;
 /// The capacity of the negative cache `not_inherited`: at most 5 MB.
@@ -110,7 +106,7 @@ pub struct ResolveLinks {
     /// A negative cache of (host number, alias) for which the host serves no link of the first domain. Entries never go
     /// stale, because a host only inherits links that are older than it.
     not_inherited: Cache<(DomainId, Alias), ()>,
-    visits: Batcher<Key, VisitOutcome>,
+    visits: CountVisits,
     flights: SingleFlight,
     /// Whether an alias is also found in another case.
     pub(super) ignore_case: bool,
@@ -123,7 +119,7 @@ impl ResolveLinks {
         store: Arc<dyn LinkStore>,
         tiers: Tiers,
         codec: Arc<KeyCodec>,
-        visits: Batcher<Key, VisitOutcome>,
+        visits: CountVisits,
         ignore_case: bool,
         clock: Arc<dyn Clock>,
     ) -> Self {
@@ -361,24 +357,11 @@ impl ResolveLinks {
         hedge(primary, NEXT_SERVER_AFTER, last_resort).await
     }
 
-    /// Counts a visit. A locked link is tried again in later batches, so that it holds up no other link.
-    async fn count_visit(&self, key: Key) -> Result<VisitOutcome, BatchError> {
-        let began = Instant::now();
-        loop {
-            match self.visits.submit(key).await? {
-                VisitOutcome::Locked if began.elapsed() < LOCKED_PATIENCE => {
-                    sleep((began.elapsed() / 2).min(LOCKED_PAUSE)).await;
-                }
-                outcome => return Ok(outcome),
-            }
-        }
-    }
-
     /// Asks the primary whether a link with a visit limit has a visit left, and uses it up if `count` is set. The
     /// cached link can't tell, because other nodes count visits too.
     async fn admit(&self, key: Key, count: bool) -> Result<VisitOutcome, BatchError> {
         if count {
-            return Box::pin(self.count_visit(key)).await;
+            return Box::pin(self.visits.count(key)).await;
         }
         let limit = self.store.find(key).await?.and_then(|link| link.content).and_then(|content| content.limit);
         Ok(match limit {

@@ -1,9 +1,8 @@
-//! Starts the workers that write new links and visits in batches. A write continues even if its request is cancelled.
+//! Starts the worker that writes new links in batches. A write continues even if its request is cancelled.
 
 use std::sync::Arc;
 
-use stint_idgen::Key;
-use stint_model::ports::link_store::{CreateOutcome, LinkStore, NewLink, VisitOutcome};
+use stint_model::ports::link_store::{CreateOutcome, LinkStore, NewLink};
 use stint_model::ports::spawn::Spawn;
 use stint_tasks::batch::Batcher;
 use stint_telemetry::metrics::LinkMetrics;
@@ -23,14 +22,4 @@ pub fn of_links(
     });
     spawn.spawn("link writer", Box::pin(worker));
     links
-}
-
-/// Counts the visits of links with a limit.
-pub fn of_visits(store: Arc<dyn LinkStore>, spawn: &dyn Spawn) -> Batcher<Key, VisitOutcome> {
-    let (visits, worker) = Batcher::new(spawn.stopping(), 1, move |keys| {
-        let store = Arc::clone(&store);
-        async move { store.count_visits(keys).await }
-    });
-    spawn.spawn("visit counter", Box::pin(worker));
-    visits
 }

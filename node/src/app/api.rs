@@ -7,12 +7,13 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::http::StatusCode;
 use metrics::Counter;
+use stint_api::http::anonymous::Anonymous;
 use stint_api::http::capacity::Capacity;
 use stint_api::http::limits::LimitedClients;
 use stint_api::http::sessions::Sessions;
 use stint_api::http::state::{HttpSettings, IdApi, RequestIds};
 use stint_api::problem::Failures;
-use stint_config::{Config, Role};
+use stint_config::{AnonymousCreate, Config, Role};
 use stint_id_sources::blocks::BlockOptions;
 use stint_id_sources::raft::{RaftIdOptions, RaftIds};
 use stint_id_sources::snowflake::SnowflakeIds;
@@ -210,7 +211,11 @@ pub(super) fn http_settings(config: &Config, role: Role, ports: &Ports) -> anyho
         home_url: config.links.home_url.clone(),
         unknown_url: config.links.unknown_url.clone(),
         expired_url: config.links.expired_url.clone(),
-        anonymous_create: config.anonymous_create(role),
+        anonymous_create: match config.auth.anonymous_create {
+            _ if !config.anonymous_create(role) => Anonymous::Nobody,
+            AnonymousCreate::Auto => Anonymous::Local,
+            _ => Anonymous::Everybody,
+        },
         lists_anonymous: role == Role::Dev,
         country_header: config.clicks.country_header.clone(),
         sso_label: config.sso.issuer.is_some().then(|| config.sso.label.to_string()),

@@ -1,5 +1,6 @@
 //! `stint dev`: a complete shortener in one process, with embedded storage.
 
+mod clock_guard;
 mod health;
 
 use std::net::SocketAddr;
@@ -18,7 +19,6 @@ use stint_model::domain::periods::period_at;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::link_store::FenceStore;
-use stint_model::ports::retention_clock::RetentionClock;
 use stint_service::fence::{check_code_key, check_raft_lane};
 use stint_service::keys::ConfiguredKeys;
 use stint_service::tiers::Tiers;
@@ -26,6 +26,7 @@ use stint_storage::sqlite::{READERS, SqliteStore};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{IdMetrics, Registry, condition_metrics, member_metrics, pool_metrics};
 
+use self::clock_guard::ClockGuard;
 use self::health::watch_health;
 use super::api::{ID_PATIENCE, IdParts, configured_keys, http_settings, id_options};
 use super::frontend::{Frontend, Ports};
@@ -84,7 +85,9 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
 
     let ids = Arc::new(start_ids(config, &group, &store, &registry, &background, &runtime));
     let (health, storage) = watch_health(&store, &group, &ids, &background).await;
-    let known = NodeComponents::new("dev".to_owned(), &registry, Some(group.clone()));
+    let clock_guard = ClockGuard::open(dir.last_cleanup(), Arc::clone(&runtime.clock));
+    let mut known = NodeComponents::new("dev".to_owned(), &registry, Some(group.clone()));
+    known.cleanup_warnings.push(clock_guard.warnings());
     let id_parts = IdParts {
         allocator: Arc::clone(&group) as _,
         namespaces: Arc::clone(&ids),
@@ -109,7 +112,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
         connections: READERS,
         clicks: &config.clicks,
         click_stream: None,
-        retention: RetentionClock::embedded(Arc::clone(&runtime.clock)),
+        retention: clock_guard.retention(),
         settings: link_settings,
         click_store: Arc::clone(&store) as _,
     };
@@ -118,6 +121,9 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     let frontend =
         ports.open(http::router(Arc::clone(&api), stint_pages::routes(&api)), &api.common, &registry, &runtime)?;
     start_housekeeping(&background, &registry, raft_metrics, &group);
+    if runtime.cleans_up {
+        background.start_endless("clock guard", clock_guard.keep());
+    }
     Ok(DevNode {
         address,
         https_address,

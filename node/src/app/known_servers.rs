@@ -47,7 +47,7 @@ pub(super) struct NodeComponents {
     pub(super) redis: Option<RedisServer>,
     pub(super) countries: Option<Arc<Countries>>,
     pub(super) clicks: Option<ClickMetrics>,
-    pub(super) cleanup_warnings: Option<watch::Receiver<Vec<Warning>>>,
+    pub(super) cleanup_warnings: Vec<watch::Receiver<Vec<Warning>>>,
 }
 
 impl NodeComponents {
@@ -64,7 +64,7 @@ impl NodeComponents {
             redis: None,
             countries: None,
             clicks: None,
-            cleanup_warnings: None,
+            cleanup_warnings: Vec::new(),
         }
     }
 }

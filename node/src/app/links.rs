@@ -26,7 +26,7 @@ use stint_service::links::ManageLinks;
 use stint_service::lists::{ListLinks, ReadLists};
 use stint_service::long_reads::LongReads;
 use stint_service::manage_short_domains::ManageShortDomains;
-use stint_service::passwords::Passwords;
+use stint_service::passwords::{PasswordTries, Passwords};
 use stint_service::people::ManagePeople;
 use stint_service::reports::ManageReports;
 use stint_service::resolve::ResolveLinks;
@@ -35,6 +35,7 @@ use stint_service::short_domains::ShortDomains;
 use stint_service::stats::LinkStats;
 use stint_service::tasks;
 use stint_service::tiers::Tiers;
+use stint_service::visits::CountVisits;
 use stint_service::writers;
 use stint_storage::Stores;
 use stint_tasks::cleanup::keep_clean;
@@ -97,7 +98,7 @@ fn start_clicks(links: &LinkParts<'_>, registry: &Registry, background: &Tasks, 
 fn start_cleanups(links: &LinkParts<'_>, parts: &mut IdParts<'_>, clicks: &ClickMetrics) {
     let (LinkParts { stores, retention, .. }, IdParts { background, registry, known, .. }) = (links, parts);
     let statistics = OldClicks::new(Arc::clone(&links.click_store), links.clicks.retention());
-    known.cleanup_warnings = Some(statistics.warnings());
+    known.cleanup_warnings.push(statistics.warnings());
     background.start_endless("click cleanup", keep_clean(statistics, retention.clone(), clicks.cleanup.clone()));
     let keys = tasks::OldIdempotencyKeys(Arc::clone(&stores.links));
     let monitor = registry.task("idempotency-cleanup", "delete old idempotency keys");
@@ -138,7 +139,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     );
 
     let domains = Arc::new(ShortDomains::new(known_domains.clone(), stores.domains, &tiers, clock()));
-    let visits = writers::of_visits(store(), background);
+    let visits = CountVisits::start(store(), common.settings.request_timeout, background);
     let resolve = ResolveLinks::new(store(), tiers.clone(), codec.clone(), visits, settings.ignore_case, clock());
     let resolve = Arc::new(resolve);
     let edits = Arc::new(Edits::start(store(), tiers.clone(), links.concurrent_edits, background));
@@ -212,6 +213,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         links: manage,
         resolve: Arc::clone(&resolve),
         passwords,
+        password_tries: PasswordTries::new(clock()),
         lists: ReadLists { lists: lists.clone(), reads: reads.clone() },
         manage_short_domains: ManageShortDomains::new(
             domains.clone(),

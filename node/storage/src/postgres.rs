@@ -58,7 +58,6 @@ pub struct PgStore {
     /// Edits that may overlap share this lock. An edit that must run alone on this node takes it exclusively.
     editing: Arc<RwLock<()>>,
     streak: Arc<create::Streak>,
-    locked_links: Arc<visits::LockedLinks>,
 }
 
 impl PgStore {
@@ -66,7 +65,7 @@ impl PgStore {
     pub fn new(servers: Arc<Servers>, spawn: &dyn Spawn) -> Self {
         let links = Lookups::start(&servers, spawn);
         let aliases = Lookups::start(&servers, spawn);
-        Self { servers, links, aliases, editing: Arc::default(), streak: Arc::default(), locked_links: Arc::default() }
+        Self { servers, links, aliases, editing: Arc::default(), streak: Arc::default() }
     }
 
     /// This database as an implementation of each storage trait.

@@ -48,6 +48,7 @@ mod link_campaigns;
 mod link_commands;
 mod link_form;
 mod link_notes;
+mod link_passwords;
 mod links;
 mod migrations;
 mod mistakes;

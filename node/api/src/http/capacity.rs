@@ -57,7 +57,7 @@ impl Default for Capacity {
             bulk_requests: shares("bulk requests and downloads", [16, 4, 8, 4]),
             bulk_rows: shares("rows", [32 * MIB, 8 * MIB, 4 * MIB, 4 * MIB]),
             streams: shares("streams", [1000, 32, 32, 32]),
-            password_checks: shares("password checks", [64, 4, 64, 4]),
+            password_checks: shares("password checks", [512, 32, 512, 32]),
             computing: shares("QR codes and long lists of IDs", [3, 1, 1, 1]),
             reading: shares("imports", [2, 1, 1, 1]),
         }

@@ -232,14 +232,14 @@ fn is_about_one_link(parts: &Parts) -> bool {
 }
 
 /// Authorizes a request to create links, before its body is read. The caller needs the scope for that, unless
-/// `auth.anonymous_create` is set.
+/// `auth.anonymous_create` lets it do without.
 pub async fn creator(parts: &mut Parts, api: &Arc<Api>) -> Result<Creator, Problem> {
     let limits = &api.clients.limits;
     match <Authenticated as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await? {
         Some(Authenticated { identity, credential }) => {
             Ok(Creator::new(limits, Author::writing(&Permit::new(identity)?), credential))
         }
-        None if api.settings.anonymous_create => {
+        None if api.settings.anonymous_create.includes(&parts.uri, &parts.headers) => {
             Ok(Creator::anonymous(limits, parts.extensions.get::<Sender>().map(|sender| sender.0)))
         }
         None => Err(Problem::new(

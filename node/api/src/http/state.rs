@@ -31,7 +31,7 @@ use stint_service::links::ManageLinks;
 use stint_service::lists::ReadLists;
 use stint_service::manage_short_domains::ManageShortDomains;
 use stint_service::namespaces::ManageNamespaces;
-use stint_service::passwords::Passwords;
+use stint_service::passwords::{PasswordTries, Passwords};
 use stint_service::patterns::ManagePatterns;
 use stint_service::people::ManagePeople;
 use stint_service::pools::ManagePools;
@@ -46,6 +46,7 @@ use stint_telemetry::metrics::{HttpMetrics, LinkMetrics, SignInMetrics};
 use stint_telemetry::traces::Traces;
 use tokio_util::sync::CancellationToken;
 
+use super::anonymous::Anonymous;
 use super::brand::Brand;
 use super::capacity::Capacity;
 use super::cursor::Cursors;
@@ -126,6 +127,8 @@ pub struct Api {
     pub targets: Arc<TargetPolicy>,
     /// Checks the passwords of links.
     pub passwords: Passwords,
+    /// Limits the wrong passwords for each link and client.
+    pub password_tries: Arc<PasswordTries>,
     /// Finds a visitor's country, for links that redirect by country.
     pub countries: Option<Arc<Countries>>,
     pub entropy: Arc<dyn Entropy>,
@@ -186,8 +189,8 @@ pub struct HttpSettings {
     pub unknown_url: Option<TargetUrl>,
     /// Where visitors of expired and used-up links are sent.
     pub expired_url: Option<TargetUrl>,
-    /// Whether links may be created without a key.
-    pub anonymous_create: bool,
+    /// Who may create links without a key.
+    pub anonymous_create: Anonymous,
     /// Whether the pages list links that were created without an API key together with the team `admin`'s links.
     pub lists_anonymous: bool,
     /// The header in which a trusted proxy names the visitor's country.

@@ -2,6 +2,7 @@
 
 use stint_model::ports::identity_provider::ProviderError;
 use stint_service::keys::of_teams::TeamKeyError;
+use stint_service::passwords::TooManyTries;
 use stint_service::people::PeopleError;
 
 use super::{Problem, ProblemKind};
@@ -12,12 +13,7 @@ impl From<PeopleError> for Problem {
             PeopleError::Busy(busy) => return busy.into(),
             PeopleError::Store(error) => return error.into(),
             PeopleError::WrongPassword => return Self::new(ProblemKind::Unauthorized, error.to_string()).guessed(),
-            PeopleError::TooManyTries { retry_after } => {
-                return Self {
-                    retry_after: Some(retry_after),
-                    ..Self::new(ProblemKind::RateLimited, error.to_string())
-                };
-            }
+            PeopleError::TooManyTries(error) => return error.into(),
             PeopleError::NoInvitation | PeopleError::NoPerson | PeopleError::NoTeam => ProblemKind::NotFound,
             PeopleError::NotInTeam
             | PeopleError::NoRole
@@ -54,5 +50,11 @@ impl From<TeamKeyError> for Problem {
 impl From<ProviderError> for Problem {
     fn from(error: ProviderError) -> Self {
         Self::new(ProblemKind::Unavailable, "single sign-on doesn't work").caused_by(error)
+    }
+}
+
+impl From<TooManyTries> for Problem {
+    fn from(error: TooManyTries) -> Self {
+        Self { retry_after: Some(error.retry_after), ..Self::new(ProblemKind::RateLimited, error.to_string()) }
     }
 }

@@ -91,7 +91,7 @@ async fn five_minutes(ms_of_one_batch: u64, longest: Duration, interval: Duratio
     let mut counter = Counter::new(
         queue.clone(),
         1,
-        RetentionClock::embedded(Arc::new(SystemClock)),
+        RetentionClock::unchecked(Arc::new(SystemClock)),
         ClickMetrics::new(&Registry::new().unwrap()),
     );
     counter.interval = interval;

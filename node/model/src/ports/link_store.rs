@@ -356,8 +356,19 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
     /// new version.
     async fn edit_as(&self, by: Editor, key: Key, edit: Edit) -> Result<Result<Link, EditRefusal>, StoreError>;
 
-    /// Counts visits of links with a limit, in one transaction. Returns one result for each, in the same order.
+    /// Counts visits of links with a limit, in one transaction. Returns one result for each, in the same order. It
+    /// doesn't wait for a link that is locked.
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError>;
+
+    /// Counts visits of one link, and waits for its lock for about `patience`.
+    async fn count_locked_visits(
+        &self,
+        key: Key,
+        visits: usize,
+        _patience: Duration,
+    ) -> Result<Vec<VisitOutcome>, StoreError> {
+        self.count_visits(vec![key; visits]).await
+    }
 
     /// Deletes some of the idempotency keys that are older than `moment`. Returns how many; 0 means that none are left.
     async fn forget_idempotency_before(&self, moment: UnixMs) -> Result<u64, StoreError>;

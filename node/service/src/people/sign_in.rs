@@ -10,7 +10,7 @@ use stint_model::domain::rate::Client;
 use stint_tasks::shares::Party;
 
 use super::{MIN_PASSWORD_LENGTH, ManagePeople, PeopleError, SignedIn};
-use crate::passwords::{NO_PASSWORD, Password};
+use crate::passwords::{NO_PASSWORD, Password, Tries};
 
 /// How long the page to sign in waits for the database. The admin key must work without it.
 const ASKED_WITHIN: Duration = Duration::from_secs(1);
@@ -95,12 +95,20 @@ impl ManagePeople {
     ) -> Result<(), PeopleError> {
         let password: Password = password.parse().map_err(|_| PeopleError::WrongPassword)?;
         let hash = person.and_then(|person| person.password_hash.as_deref());
+        // The try is taken first, so that concurrent guesses can't exceed the allowance. Unknown addresses count too, so
+        // the limit doesn't reveal who has an account.
+        let tries = client.map(|client| self.tries.of(client, address));
+        tries.as_ref().map(Tries::take).transpose()?;
         let check = async {
             let _place = self.attempts.try_take(party, 1)?;
             let is_right = self.passwords.check(party, password, hash.unwrap_or(NO_PASSWORD)).await?;
             if is_right && hash.is_some() { Ok(()) } else { Err(PeopleError::WrongPassword) }
         };
-        self.tries.limit(client, address, check).await
+        let checked = check.await;
+        if let Some(tries) = tries.filter(|_| !matches!(checked, Err(PeopleError::WrongPassword))) {
+            tries.give_back();
+        }
+        checked
     }
 
     pub(super) async fn hash_password(&self, party: Party, password: &str) -> Result<String, PeopleError> {

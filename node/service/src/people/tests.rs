@@ -53,7 +53,7 @@ impl Site {
                 callers,
                 audit,
                 Arc::new(OsEntropy),
-                RetentionClock::embedded(clock.clone()),
+                RetentionClock::unchecked(clock.clone()),
             ),
             clock,
             _dir: dir,

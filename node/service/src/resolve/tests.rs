@@ -23,7 +23,6 @@ use stint_model::ports::clock::ManualClock;
 use stint_model::ports::link_store::{
     CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, ListQuery, NewLink, ReplicaAnswer,
 };
-use stint_model::ports::spawn::Spawn as _;
 use stint_tasks::lifecycle::Tasks;
 use tokio::sync::Semaphore;
 
@@ -172,12 +171,7 @@ impl Case {
         let cache = Arc::new(MemoryLinkCache::new(100, Some(Duration::from_secs(30)), Arc::clone(&clock) as _));
         let codec = Arc::new(KeyCodec::new(&CodeKey::from_bytes([0; 16])));
         let tasks = Tasks::default();
-        let counting = Arc::clone(&store);
-        let (visits, worker) = Batcher::new(tasks.stopping(), 1, move |keys| {
-            let store = Arc::clone(&counting);
-            async move { store.count_visits(keys).await }
-        });
-        tasks.start("visit counter", worker);
+        let visits = CountVisits::start(store.clone(), Duration::from_secs(10), &tasks);
         let links: Arc<dyn LinkStore> = Arc::clone(&store) as _;
         let tiers = tiers(Arc::clone(&cache));
 

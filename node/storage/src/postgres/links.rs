@@ -1,5 +1,7 @@
 //! Lists links, and implements the rest of [`LinkStore`].
 
+use std::time::Duration;
+
 use std::future::Future;
 
 use async_trait::async_trait;
@@ -79,7 +81,16 @@ impl LinkStore for PgStore {
     }
 
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError> {
-        self.count_batch(keys).await
+        self.count_unlocked(keys).await
+    }
+
+    async fn count_locked_visits(
+        &self,
+        key: Key,
+        visits: usize,
+        patience: Duration,
+    ) -> Result<Vec<VisitOutcome>, StoreError> {
+        self.count_in_turn(key, visits, patience).await
     }
 
     async fn forget_idempotency_before(&self, moment: UnixMs) -> Result<u64, StoreError> {

@@ -117,20 +117,20 @@ async fn deleting_erases_what_the_link_held() {
 }
 
 #[tokio::test]
-async fn visits_wait_for_a_locked_link_again_after_skipping_it() {
+async fn only_a_batch_of_its_own_waits_for_a_locked_link() {
     let (store, ()) = fresh().await;
     store.create(vec![new(1).limited_to(5, 0)]).await.unwrap();
     let mut lock = store.servers.primary().unwrap().pool.begin().await.unwrap();
     sqlx::query("SELECT FROM links FOR UPDATE").execute(&mut *lock).await.unwrap();
-    let visit = async || store.count_visits(vec![key(1)]).await.unwrap();
-    assert_eq!(visit().await, [VisitOutcome::Locked]);
+    assert_eq!(store.count_visits(vec![key(1)]).await.unwrap(), [VisitOutcome::Locked]);
+    let visit = async |seconds| store.count_locked_visits(key(1), 1, Duration::from_secs(seconds)).await.unwrap();
+    assert_eq!(visit(0).await, [VisitOutcome::Locked]);
 
-    let keep_visiting = async { while visit().await == [VisitOutcome::Locked] {} };
     let release = async {
         until_one_waits(&store).await;
         lock.commit().await.unwrap();
     };
-    tokio::join!(keep_visiting, release);
+    assert_eq!(tokio::join!(visit(60), release).0, [VisitOutcome::Counted]);
     assert_eq!(number(&store, "SELECT sum(visits)::bigint FROM links").await, 1);
 }
 

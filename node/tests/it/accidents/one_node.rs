@@ -54,6 +54,32 @@ async fn nodes_whose_clocks_are_years_wrong_delete_only_what_has_really_expired(
 }
 
 #[tokio::test]
+async fn stint_dev_keeps_its_bin_for_a_day_after_the_clock_has_jumped() {
+    let dir = tempfile::tempdir().unwrap();
+    let (data, library) = (dir.path().join("data"), faketime().display().to_string());
+    let start = async |offset| {
+        let clock = [("LD_PRELOAD", &*library), ("FAKETIME", offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+        Program::start_with_flags(&data, &[], &clock).await
+    };
+    let is_in_bin = async |node: &Program| node.client().get("/api/v1/bin").await.text().contains("in-bin");
+    let node = start("+0").await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "in-bin" })).await;
+    assert!(node.client().post("/api/v1/links/in-bin/bin", &json!({})).await.status.is_success());
+    node.terminate().await;
+    for offset in ["+800d", "+0"] {
+        let node = start(offset).await;
+        let is_warned = node.client().get("/api/v1/diagnosis").await.text().contains("past the last clean-up");
+        assert_eq!((is_in_bin(&node).await, is_warned), (true, offset != "+0"), "{offset}");
+        node.terminate().await;
+    }
+
+    let file = data.join("CLEANED");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(" 0", " 86400")).unwrap();
+    let node = start("+800d").await;
+    assert!(!is_in_bin(&node).await);
+}
+
+#[tokio::test]
 async fn a_node_that_freezes_during_a_large_answer_loses_its_locks() {
     let fleet = Fleet::small(1).await;
     let code = create(&fleet.client(0), "https://example.com/").await;

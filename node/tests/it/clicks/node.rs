@@ -255,7 +255,7 @@ impl Node {
                     .inspect(|server| server.set_deployment(stint_model::domain::deployment::DeploymentId(1))),
                 // Connections end with the runtime that opened them, so the node needs its own.
                 Database::connect(&database.url, Arc::clone(&database.fault)),
-                RetentionClock::embedded(clock),
+                RetentionClock::unchecked(clock),
                 Arc::new(OsEntropy),
                 &tasks,
                 ClickMetrics::new(&registry),

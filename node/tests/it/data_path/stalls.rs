@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use serde_json::json;
+use sqlx::{Connection as _, PgConnection};
 use tokio::time::Instant;
 
 use super::replicas::until_replicas_answer;
 use super::site::{Server, Site};
-use crate::support::fleet::reports;
+use crate::support::fleet::{Fleet, reports};
 use crate::support::{eventually, in_parallel};
 
 /// Just below the time after which a node gives up on a statement.
@@ -94,6 +95,40 @@ async fn a_locked_link_holds_up_no_other_and_a_commit_without_an_answer_has_no_o
     assert_eq!((answer.status.as_u16(), site.primary.number("SELECT count(*) FROM domains")), (503, 1));
     let entry = client.get("/api/v1/audit").await.json()["entries"][0].take();
     assert_eq!([&entry["action"], &entry["succeeded"]], [&json!("domain.block"), &json!(null)], "{entry}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_visitors_of_a_busy_link_get_their_turn_while_commits_are_slow() {
+    let fleet = Fleet::small(8).await;
+    let link = json!({ "url": "https://example.com/", "alias": "busy-link", "max_visits": 300 });
+    fleet.client(0).create(&link).await;
+    fleet.primary.execute_on(
+        "stint",
+        "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.3); RETURN NEW; END';
+         CREATE CONSTRAINT TRIGGER slow AFTER UPDATE ON links INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION slow()",
+    );
+    let clients: Vec<_> = (0..8).map(|node| fleet.client(node)).collect();
+    let statuses = in_parallel(80, 0..320, async |n| clients[n % 8].get("/busy-link").await.status.as_u16()).await;
+    assert_eq!([302, 410].map(|status| statuses.iter().filter(|it| **it == status).count()), [300, 20], "{statuses:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_two_connections_wait_for_locked_links() {
+    let fleet = Fleet::small(1).await;
+    let client = fleet.client(0);
+    for n in 0..6 {
+        client.create(&json!({ "url": "https://example.com/", "alias": format!("link-{n}"), "max_visits": 1 })).await;
+    }
+    let mut lock = PgConnection::connect(&fleet.primary.url("stint")).await.unwrap();
+    sqlx::raw_sql("BEGIN; SELECT FROM links WHERE alias <> 'link-0' FOR UPDATE").execute(&mut lock).await.unwrap();
+    let visit = async |n| client.get(&format!("/link-{n}")).await.status.as_u16();
+    let waiting = || fleet.primary.execute("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
+    let (statuses, ()) = tokio::join!(in_parallel(5, 1..6, &visit), async {
+        eventually("two batches wait", || async { waiting() == "2" }).await;
+        assert_eq!((visit(0).await, waiting().as_str()), (302, "2"));
+        drop(lock);
+    });
+    assert_eq!(statuses, [302; 5]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

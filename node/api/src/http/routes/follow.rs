@@ -269,7 +269,7 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
             visit.social_preview(link, tier, rest).await
         }
         Decision::Depends(url) => {
-            check_password(api, request, link.options(), password).await?;
+            check_password(api, request, &link, password).await?;
             let url = destination(api, request, url, link.options(), rest, now);
             let url = url.ok_or_else(|| visit.miss(&Follow::Missing))?;
             if is_preview { visit.preview(link, tier, &url).await } else { visit.redirect(link, tier, &url).await }

@@ -137,7 +137,7 @@ async fn a_visit_that_another_node_counts_at_the_same_time_is_not_granted_twice(
         until_one_waits(&other).await;
         transaction.commit().await.unwrap();
     };
-    let (outcomes, ()) = tokio::join!(store.count_visits(vec![key(1)]), committing);
+    let (outcomes, ()) = tokio::join!(store.count_locked_visits(key(1), 1, Duration::from_secs(5)), committing);
     assert_eq!(outcomes.unwrap(), [VisitOutcome::UsedUp]);
     assert_eq!(number(&store, "SELECT visits FROM links").await, 1);
 }

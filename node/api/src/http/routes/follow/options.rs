@@ -21,10 +21,10 @@ use crate::problem::PageData;
 pub(super) async fn check_password(
     api: &Api,
     request: &Parts,
-    options: &RedirectOptions,
+    link: &Link,
     given: Option<&str>,
 ) -> Result<(), Problem> {
-    let Some(hash) = &options.password_hash else {
+    let Some(hash) = &link.options().password_hash else {
         // A form that was opened before the link lost its password still leads to the target.
         if request.method == Method::POST && given.is_none() {
             return Err(Problem::new(ProblemKind::MethodNotAllowed, "this link has no password; follow it with GET"));
@@ -36,8 +36,16 @@ pub(super) async fn check_password(
         // server being slow.
         log_fields::set_waiting_since(None);
         let _permit = api.capacity.password_checks.try_take(account::party(), 1)?;
-        if api.passwords.check(account::party(), password, hash).await? {
+        let client = peer(request).and_then(|peer| api.clients.single_client(peer, &request.headers));
+        let is_right = match client.map(|client| api.password_tries.of(client, link.key)) {
+            Some(tries) => api.passwords.check_guess(account::party(), password, hash, tries).await??,
+            None => api.passwords.check(account::party(), password, hash).await?,
+        };
+        if is_right {
             return Ok(());
+        }
+        if client.is_none() {
+            api.clients.note_unlimited_password();
         }
     }
     api.link_metrics.locked.increment(1);
