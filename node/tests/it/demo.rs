@@ -150,5 +150,5 @@ async fn the_demo_runs_in_a_pid_namespace_of_its_own() {
     let mut unshare = Command::new("unshare");
     unshare.args(["--user", "--map-root-user", "--pid", "--kill-child", env!("CARGO_BIN_EXE_stint"), "demo"]);
     let mut demo = Demo::start_with(unshare.kill_on_drop(true)).await;
-    demo.line_with("0 twice").await;
+    demo.line_with("kill -9").await;
 }

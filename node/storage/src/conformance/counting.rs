@@ -1,5 +1,7 @@
 //! Visits of links with a limit: the count is exact.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use stint_model::domain::link::VisitLimit;
 use stint_model::ports::link_store::{Edit, LinkChange, VisitOutcome};
@@ -23,10 +25,16 @@ pub(crate) async fn a_visit_is_counted_until_none_is_left(store: &dyn Store) {
 
 pub(crate) async fn concurrent_visits_are_counted_exactly(store: &dyn Store) {
     insert(store, [limited(1, 50), limited(2, 1_000)]).await;
-    let outcomes = join_all((0..20).map(|_| store.count_visits([1, 2, 1, 1, 2, 1].map(key).to_vec()))).await;
-    let outcomes: Vec<VisitOutcome> = outcomes.into_iter().flat_map(Result::unwrap).collect();
-    let counted = outcomes.iter().filter(|outcome| **outcome == VisitOutcome::Counted).count();
-    assert_eq!(counted, 50 + 40);
+    let visit = async |_| {
+        let keys = [1, 2, 1, 1, 2, 1].map(key);
+        let mut outcomes = store.count_visits(keys.to_vec()).await.unwrap();
+        for (outcome, key) in outcomes.iter_mut().zip(keys).filter(|(outcome, _)| **outcome == VisitOutcome::Locked) {
+            *outcome = store.count_locked_visits(key, 1, Duration::from_mins(1)).await.unwrap()[0];
+        }
+        outcomes
+    };
+    let outcomes = join_all((0..20).map(visit)).await.concat();
+    assert_eq!(outcomes.iter().filter(|outcome| **outcome == VisitOutcome::Counted).count(), 50 + 40);
     assert_eq!(limit_of(store, 1).await, Some(VisitLimit { max: 50, visits: 50 }));
     assert_eq!(limit_of(store, 2).await, Some(VisitLimit { max: 1_000, visits: 40 }));
 }

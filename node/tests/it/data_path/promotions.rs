@@ -40,7 +40,8 @@ async fn the_doctor_advises_to_wait_only_while_a_synchronous_replica_is_down() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_address_that_moves_between_two_promoted_replicas_never_leads_writes_to_both() {
-    let fleet = Fleet::without_nodes(FleetOptions::default()).await;
+    let fleet = Fleet::start(FleetOptions { nodes: 1, ..FleetOptions::default() }).await;
+    fleet.nodes[0].signal("KILL").await;
     let [first, second] = &fleet.replicas[..] else { unreachable!() };
     for replica in [first, second] {
         caught_up(&fleet.primary, replica).await;
@@ -49,14 +50,11 @@ async fn an_address_that_moves_between_two_promoted_replicas_never_leads_writes_
     first.promote();
     second.promote();
     let address = TcpProxy::to(first.port()).await;
-    let node = fleet.serve(1, &[("DATABASE_URL", &database_through(&address))]).await;
+    let node = fleet.serve(2, &[("DATABASE_URL", &database_through(&address))]).await;
     ready(&node).await;
     reaches(&node, 2).await;
     // The second server has been used too, by a node that shares nothing with this one.
-    second.execute_on(
-        "stint",
-        "INSERT INTO settings VALUES ('timeline', '2 0 1') ON CONFLICT (name) DO UPDATE SET value = '2 0 1'",
-    );
+    second.execute_on("stint", "UPDATE settings SET value = '2 0 1' WHERE name = 'timeline'");
     let client = node.client();
     let link = |n| json!({ "url": "https://example.com/", "alias": format!("link-{n}") });
     create_eventually(&client, &link(0)).await;
