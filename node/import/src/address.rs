@@ -43,9 +43,10 @@ pub(crate) fn is_one_url(text: &str) -> bool {
 }
 
 /// Of the columns with these cells, the one to suggest for the targets: the last with a URL, because tables have the
-/// old address before the new one.
+/// old address before the new one. `None` if a path comes after it, which may be the new address as well as the name.
 pub(crate) fn likely_target<T>(cells: impl Iterator<Item = (T, impl AsRef<str>)>) -> Option<T> {
-    cells.filter(|(_, cell)| is_one_url(cell.as_ref().trim())).last().map(|(column, _)| column)
+    let addresses = cells.filter(|(_, cell)| is_one_url(cell.as_ref().trim()) || cell.as_ref().trim().starts_with('/'));
+    addresses.last().filter(|(_, cell)| is_one_url(cell.as_ref().trim())).map(|(column, _)| column)
 }
 
 /// Whether a target begins with the name of a file, such as `prices.html`, instead of a scheme or a host.

@@ -1,5 +1,7 @@
 //! The fields that a column can contain, and the headings that people and other shorteners give them.
 
+pub(crate) mod labels;
+
 use std::fmt;
 use std::str::FromStr;
 
@@ -33,6 +35,8 @@ pub enum Field {
     ValidFrom,
     /// When the link expires.
     ExpiresAt,
+    /// Where visitors go once the link has expired or is used up.
+    ExpiredUrl,
     /// How often the link may be followed.
     MaxVisits,
     /// How many of the link's `max_visits` are used.
@@ -80,7 +84,7 @@ pub enum Field {
 #[error("use one of {}", Field::all().map(|field| field.to_string()).collect::<Vec<_>>().join(", "))]
 pub struct UnknownField;
 
-const FIELDS: [(Field, &str); 34] = [
+const FIELDS: [(Field, &str); 35] = [
     (Field::Url, "url"),
     (Field::Alias, "alias"),
     (Field::ShortUrl, "short_url"),
@@ -95,6 +99,7 @@ const FIELDS: [(Field, &str); 34] = [
     (Field::Clicks, "clicks"),
     (Field::ValidFrom, "valid_from"),
     (Field::ExpiresAt, "expires_at"),
+    (Field::ExpiredUrl, "expired_url"),
     (Field::MaxVisits, "max_visits"),
     (Field::Visits, "visits"),
     (Field::Password, "password"),
@@ -119,7 +124,7 @@ const FIELDS: [(Field, &str); 34] = [
 
 /// Each field with two lists of [`plain`] headings. Every column in the first list gets the field. If there is none,
 /// the earliest match in the second list gets it. So `url` is the target, unless there is also a `long_url`.
-pub(crate) const NAMES: [(Field, &str, &str); 33] = [
+pub(crate) const NAMES: [(Field, &str, &str); 34] = [
     (
         Field::Url,
         "",
@@ -153,6 +158,7 @@ pub(crate) const NAMES: [(Field, &str, &str); 33] = [
         "expiresat expires expirationdate expirydate validuntil metavaliduntil expirein expireat expireson expiry \
          expiration expirationat enddate endsat validto activeuntil",
     ),
+    (Field::ExpiredUrl, "", "expiredurl"),
     (Field::MaxVisits, "", "maxvisits maxclicks visitlimit clicklimit clickslimit metamaxvisits"),
     (Field::Visits, "", "visits"),
     (Field::Password, "password passwordhash haspassword passwordprotected", ""),
@@ -190,10 +196,14 @@ impl Field {
     }
 
     /// The field for a column with this heading, without regard to the other columns.
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub fn named(name: &str) -> Option<Self> {
         let name = plain(name);
         let has = |names: &str| names.split_ascii_whitespace().any(|known| known == name);
-        NAMES.into_iter().find(|(_, all, one)| has(all) || has(one)).map(|(field, ..)| field)
+        NAMES
+            .into_iter()
+            .find(|(_, all, one)| has(all) || has(one))
+            .map(|(field, ..)| field)
+            .or_else(|| Self::labelled(&name))
     }
 
     /// The column for a field of a link.
@@ -205,6 +215,7 @@ impl Field {
             LinkField::Tags => Self::Tags,
             LinkField::ValidFrom => Self::ValidFrom,
             LinkField::ExpiresAt => Self::ExpiresAt,
+            LinkField::ExpiredUrl => Self::ExpiredUrl,
             LinkField::MaxVisits => Self::MaxVisits,
             LinkField::Password => Self::Password,
             LinkField::Disabled => Self::Disabled,

@@ -2,12 +2,9 @@
 
 use serde_json::Value;
 use stint_api::http::html::format::time;
-use stint_api::http::html::zone::Zone;
 use stint_model::domain::history::{Action, Entry, FieldChange};
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::links::LinkHistory;
-
-use crate::link_form::end_in_words;
 
 /// An entry of a link's history, or a note that older entries were dropped.
 pub(super) struct Event {
@@ -27,22 +24,13 @@ pub(super) struct Change {
 
 /// What happened after this version, newest first. Version 0 includes the creation.
 pub(super) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
-    events(version, history, &Change::new)
-}
-
-/// The same for a link with an address for afterwards. If only its end has moved, that is shown as in the form.
-pub(super) fn events_of_offer(version: i64, history: &LinkHistory, zone: &Zone) -> Vec<Event> {
-    events(version, history, &|change| Change::of_end(change, zone).unwrap_or_else(|| Change::new(change)))
-}
-
-fn events(version: i64, history: &LinkHistory, describe: &dyn Fn(&FieldChange) -> Change) -> Vec<Event> {
     let mut events = Vec::new();
     let mut oldest = i64::MAX;
     for entry in &history.entries {
         if entry.action == Action::Created && history.is_cut && oldest - 1 > version {
             events.push(Event { what: "Older changes are no longer kept", who: None, when: None, changes: Vec::new() });
         }
-        events.extend((entry.version > version).then(|| Event::new(entry, describe)));
+        events.extend((entry.version > version).then(|| Event::new(entry)));
         oldest = entry.version;
     }
     events
@@ -58,7 +46,7 @@ pub(super) fn label(field: &str) -> &str {
         "notes" => "Notes",
         "tags" => "Tags",
         "expires_at" => "Works until",
-        "afterwards" => "Afterwards, send visitors to",
+        "expired_url" => "Afterwards, send visitors to",
         "max_visits" => "Visit limit",
         "valid_from" => "Works from",
         "password" => "Password",
@@ -76,7 +64,7 @@ pub(super) fn label(field: &str) -> &str {
 }
 
 impl Event {
-    fn new(Entry { version: _, at, by, action, changes }: &Entry, describe: &dyn Fn(&FieldChange) -> Change) -> Self {
+    fn new(Entry { version: _, at, by, action, changes }: &Entry) -> Self {
         let what = match action {
             Action::Created => "Created",
             Action::Changed => "Changed",
@@ -87,7 +75,7 @@ impl Event {
             Action::Unrecorded => "Changes that weren’t recorded, because an earlier release made them",
         };
         let who = by.as_ref().map(|by| by.name.clone());
-        Self { what, who, when: at.map(time), changes: changes.iter().map(describe).collect() }
+        Self { what, who, when: at.map(time), changes: changes.iter().map(Change::new).collect() }
     }
 }
 
@@ -98,22 +86,6 @@ impl Change {
             old: (field != "password").then(|| words(field, old)),
             new: words(field, new),
         }
-    }
-
-    /// A change of "Works until", if the rules differ only in the start of a first rule for everybody.
-    fn of_end(FieldChange { field, old, new }: &FieldChange, zone: &Zone) -> Option<Self> {
-        let (old, old_rows) = old.as_array()?.split_first()?;
-        let (new, new_rows) = new.as_array()?.split_first()?;
-        if field != "rules" || old["url"] != new["url"] || old_rows != new_rows {
-            return None;
-        }
-        let end = |rule: &Value| {
-            if ["devices", "languages", "countries", "until"].iter().any(|name| words(name, &rule[name]) != "none") {
-                return None;
-            }
-            Some(end_in_words(rule["from"].as_str()?.parse().ok()?, zone))
-        };
-        Some(Self { label: label("expires_at").to_owned(), old: Some(end(old)?), new: end(new)? })
     }
 }
 
@@ -146,4 +118,19 @@ fn rule(rule: &Value) -> String {
         ["devices", "languages", "countries", "from", "until"].map(|name| (name, words(name, &rule[name])));
     let given = conditions.iter().filter(|(_, value)| value != "none").map(|(name, value)| format!("{name} {value}"));
     format!("{} ({})", words("url", &rule["url"]), given.collect::<Vec<_>>().join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use stint_import::Field;
+    use stint_model::domain::link_field::LinkField;
+
+    use super::*;
+
+    #[test]
+    fn an_import_knows_each_label_as_a_heading() {
+        for field in LinkField::all().filter(|field| *field != LinkField::Social) {
+            assert!(Field::named(label(field.name())).is_some(), "{field:?}");
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Says where visitors go while a rule keeps all of them from a link's own target.
+//! Says where visitors go while a rule or the link's end keeps all of them from its own target.
 
 use jiff::SignedDuration;
 use stint_api::http::html::format::without_scheme;
@@ -8,13 +8,12 @@ use stint_model::domain::link::Link;
 use stint_model::domain::timestamp::UnixMs;
 
 use crate::inactive::inactive_reason;
-use crate::link_form::row_of_rule;
 
 pub(crate) struct Diversion {
     /// The words before the target, such as "Since 1 January 2030, everybody goes to".
     pub(crate) words: String,
     pub(crate) url: String,
-    /// The number of the rule's row in the link's form. `None` if the form shows it as the address for afterwards.
+    /// The number of the rule's row in the link's form. `None` for the address for afterwards.
     pub(crate) row: Option<usize>,
 }
 
@@ -22,11 +21,16 @@ impl Diversion {
     /// `None` if some visitors get the link's own target, or nobody can open the link.
     pub(crate) fn of(api: &Api, link: &Link, zone: &Zone) -> Option<Self> {
         let now = UnixMs::from_clock(api.clock.unix_ms());
-        let found = link.options().catch_all(now).filter(|_| inactive_reason(api, link, now).is_none())?;
-        // An earlier rule may end in the last millisecond of a day, and this one at midnight.
+        // A link or an earlier rule may end in the last millisecond of a day, and this rule at midnight.
         let day = |moment, nudge| {
             zone.at(moment).saturating_add(SignedDuration::from_millis(nudge)).strftime("%-d %B %Y").to_string()
         };
+        if let Some(url) = link.target_after_end(now).filter(|_| !api.targets.blocks(link)) {
+            let expiry = link.content_or_blank().expires_at.filter(|expiry| *expiry <= now);
+            let time = expiry.map_or_else(|| "Now".to_owned(), |expiry| format!("Since {}", day(expiry, 1)));
+            return Some(Self { words: format!("{time}, everybody goes to"), url: url.to_string(), row: None });
+        }
+        let found = link.options().catch_all(now).filter(|_| inactive_reason(api, link, now).is_none())?;
         let time = match (found.since.map(|since| day(since, 1)), found.rule.until.map(|until| day(until, -1))) {
             (Some(since), Some(until)) => format!("From {since} until {until}"),
             (Some(since), None) => format!("Since {since}"),
@@ -37,7 +41,7 @@ impl Diversion {
         Some(Self {
             words: format!("{time}, {who} goes to"),
             url: found.rule.url.to_string(),
-            row: row_of_rule(link, found.index),
+            row: Some(found.index + 1),
         })
     }
 

@@ -10,7 +10,7 @@ use axum::extract::{FromRequestParts, OptionalFromRequestParts, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
@@ -36,15 +36,15 @@ use stint_service::create::CreatedLink;
 use super::link_form::{Editor, LinkForm};
 use super::qr::ShortLink;
 use super::{domain_choice, links};
+use crate::outdated::ask_for_reload;
 use crate::scripted::name_next_page;
 
-/// The form is sent to `/ui/create`, and forms of earlier releases to the other paths. During an upgrade, a node of such
-/// a release must refuse today's form. It would ignore the address for afterwards, and let the link expire.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
-        .route("/", get(show).post(shorten))
-        .route("/ui/new", get(show_form).post(shorten).layer(from_fn(name_next_page)))
-        .route("/ui/create", get(back_to_form).post(shorten).layer(from_fn(name_next_page)))
+        .route("/", get(show).post(ask_for_reload))
+        .route("/ui/new", get(show_form).post(ask_for_reload).layer(from_fn(name_next_page)))
+        .route("/ui/create", post(ask_for_reload))
+        .route("/ui/shorten", get(back_to_form).post(shorten).layer(from_fn(name_next_page)))
 }
 
 #[derive(Template)]

@@ -23,6 +23,7 @@ mod links;
 mod login;
 mod names;
 mod other_hosts;
+mod outdated;
 mod people;
 mod pools;
 mod qr;

@@ -10,7 +10,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use serde::de::IgnoredAny;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Name, Query};
@@ -24,7 +24,7 @@ use stint_api::http::state::Api;
 use stint_api::problem::links::refused;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::disabled::Disabled;
-use stint_model::domain::link::Link;
+use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::Rule;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::shared_stats::Shown;
@@ -36,19 +36,19 @@ use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::diversion::Diversion;
 use crate::inactive::inactive_reason;
+use crate::links::marks::visits_of;
+use crate::outdated::ask_for_reload;
 use crate::scripted::name_next_page;
 
 /// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired
 /// session redirects back to that path.
-///
-/// The form is sent to `/edit`, and forms of earlier releases to the two other paths that save. During an upgrade, a
-/// node of such a release must refuse today's form. It would ignore the address for afterwards, and delete its rule.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
-        .route("/ui/links/{code}", get(show).post(settings::save))
+        .route("/ui/links/{code}", get(show).post(ask_for_reload))
         .route("/ui/links/{code}/reset", get(show).post(reset))
-        .route("/ui/links/{code}/settings", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
-        .route("/ui/links/{code}/edit", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
+        .route("/ui/links/{code}/settings", get(settings::show).post(ask_for_reload).layer(from_fn(name_next_page)))
+        .route("/ui/links/{code}/edit", post(ask_for_reload))
+        .route("/ui/links/{code}/save", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
         .route("/ui/links/{code}/owner", get(settings::show).post(settings::hand_over))
         .route("/ui/links/{code}/color", get(settings::show).post(settings::choose_color))
 }
@@ -73,6 +73,9 @@ struct Head {
     /// The conditions and target of each rule.
     rules: Vec<(String, String)>,
     has_password: bool,
+    /// The start, the end and the visit limit, such as `Works until 1 March 2030 · 3 of 100 visits used`.
+    period: String,
+    expired_url: Option<String>,
     other_names: Vec<OtherName>,
     created: String,
     clicks: String,
@@ -152,6 +155,8 @@ impl Head {
             diversion: Diversion::of(api, link, zone),
             rules: content.options.rules.iter().map(|rule| (conditions(rule, zone), rule.url.to_string())).collect(),
             has_password: content.options.password_hash.is_some(),
+            period: period(content, zone),
+            expired_url: content.options.expired_url.as_ref().map(ToString::to_string),
             other_names: link.naming.former_codes.iter().map(other_name).collect(),
             created: day(link.created_at),
             clicks: format::clicks(clicks.get(&link.key).copied().unwrap_or(0)),
@@ -174,6 +179,19 @@ fn conditions(rule: &Rule, zone: &Zone) -> String {
         .map(|(word, values)| format!("{word}{}", values.join(" or ")));
     let times = [("from", rule.from), ("until", rule.until)]
         .into_iter()
-        .filter_map(|(word, at)| Some(format!("{word} {}", zone.at(at?).strftime("%-d %B %Y, %H:%M %Z"))));
+        .filter_map(|(word, at)| Some(format!("{word} {}", moment(at?, zone))));
     lists.chain(times).collect::<Vec<_>>().join(", ")
+}
+
+fn period(content: &LinkContent, zone: &Zone) -> String {
+    let times = [("from", content.options.valid_from), ("until", content.expires_at)];
+    let times: Vec<_> =
+        times.into_iter().filter_map(|(word, at)| Some(format!("{word} {}", moment(at?, zone)))).collect();
+    let times = (!times.is_empty()).then(|| format!("Works {}", times.join(" ")));
+    let visits = content.limit.map(|limit| format!("{} used", visits_of(limit)));
+    times.into_iter().chain(visits).collect::<Vec<_>>().join(" · ")
+}
+
+fn moment(at: UnixMs, zone: &Zone) -> String {
+    zone.at(at).strftime("%-d %B %Y, %H:%M %Z").to_string()
 }

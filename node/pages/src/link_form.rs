@@ -4,7 +4,6 @@
 mod audience;
 mod campaign;
 mod editor;
-mod ending;
 mod groups;
 mod merge;
 mod rules;
@@ -21,10 +20,11 @@ use stint_api::http::wire::links::{CreateLinkRequest, SocialBody, UpdateLinkRequ
 use stint_model::domain::label::Notes;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 
 pub(super) use self::editor::Editor;
-use self::ending::{Ending, Stored};
+use self::rules::Row;
 pub(super) use self::schedule::notes_on_rows;
 use self::times::Moment;
 use super::tags::split_tags;
@@ -46,15 +46,14 @@ pub(super) struct LinkForm {
     /// Additional names to give the link. Its existing names aren't shown here, because they can't be removed.
     pub(super) other_names: String,
     pub(super) title: String,
-    /// At most one value. A `Vec` tells empty notes from a missing field, which forms of earlier releases don't send.
-    pub(super) notes: Vec<String>,
+    pub(super) notes: String,
     pub(super) tags: String,
     pub(super) utm_campaign: String,
     pub(super) utm_source: String,
     pub(super) utm_medium: String,
     pub(super) utm_term: String,
     pub(super) utm_content: String,
-    /// The time zone of the form's dates and times. Forms of earlier releases send only dates, without a zone.
+    /// The time zone of the form's dates and times.
     pub(super) zone: String,
     pub(super) valid_from: String,
     pub(super) valid_time: String,
@@ -62,8 +61,8 @@ pub(super) struct LinkForm {
     pub(super) expires_time: String,
     /// The stored time behind `expires_at` and `expires_time`, in RFC 3339.
     pub(super) expires_exact: String,
-    /// Where visitors go after that time: one value, which can be empty. No value means a form of an earlier release.
-    pub(super) afterwards: Vec<String>,
+    /// "Afterwards, send visitors to".
+    pub(super) expired_url: String,
     pub(super) max_visits: String,
     pub(super) password: String,
     /// Not empty if a password was entered before the form was shown again. No page shows a password.
@@ -71,9 +70,8 @@ pub(super) struct LinkForm {
     pub(super) remove_password: String,
     pub(super) forward_query: String,
     pub(super) forward_path: String,
-    /// One value, which is `""` for the site's default. No value means a form of an earlier release, which also lacks
-    /// the `social_*` fields.
-    pub(super) redirect_status: Vec<String>,
+    /// Empty for the site's default.
+    pub(super) redirect_status: String,
     pub(super) social_title: String,
     pub(super) social_description: String,
     pub(super) social_image: String,
@@ -84,17 +82,16 @@ pub(super) struct LinkForm {
     pub(super) rule_countries: Vec<String>,
     pub(super) rule_from: Vec<String>,
     pub(super) rule_until: Vec<String>,
-    /// The same as people see and edit them: a day in `zone`, and a time without seconds. Earlier releases send none of
-    /// these, or the day and the time together in `rule_local_*`.
+    /// The same as people see and edit them: a day in `zone`, and a time without seconds.
     pub(super) rule_local_from: Vec<String>,
     pub(super) rule_from_time: Vec<String>,
     pub(super) rule_local_until: Vec<String>,
     pub(super) rule_until_time: Vec<String>,
-    /// Not empty if the rules' targets are saved as typed, without adding the link's UTM parameters.
+    /// Not empty if the other targets are saved as typed, without adding the link's UTM parameters.
     pub(super) rules_as_typed: String,
     /// Not empty if the form was submitted only to show more fields, and the link must not be saved.
     pub(super) more: String,
-    /// The version of the link that the form showed. Pages of earlier releases don't send it.
+    /// The version of the link that the form showed.
     pub(super) version: Option<i64>,
     /// A hash of each field's initial value, to detect edits. The values themselves would double the form's size.
     pub(super) shown: String,
@@ -106,13 +103,14 @@ impl LinkForm {
     /// The form with the current values of a link that has this name.
     pub(super) fn of(alias: String, link: &Link, zone: &Zone) -> Self {
         let content = link.content_or_blank();
-        let LinkContent { url, expires_at: _, limit, title, notes, tags, disabled: _, options } = content;
+        let LinkContent { url, expires_at, limit, title, notes, tags, disabled: _, options } = content;
         let RedirectOptions {
             valid_from,
             password_hash: _,
             forward_query,
             forward_path,
-            rules: _,
+            rules,
+            expired_url,
             redirect_status,
             social,
         } = &**options;
@@ -122,11 +120,12 @@ impl LinkForm {
         let target = url.as_str();
         let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(target);
         let (valid_from, valid_time) = Moment::Start.fields(*valid_from, zone);
+        let (expires_day, expires_time) = Moment::End.fields(*expires_at, zone);
         let mut form = Self {
             url,
             alias,
             title: title.as_ref().map_or_else(String::new, ToString::to_string),
-            notes: vec![notes.as_ref().map_or_else(String::new, ToString::to_string)],
+            notes: notes.as_ref().map_or_else(String::new, ToString::to_string),
             tags: tags.iter().collect::<Vec<_>>().join(", "),
             utm_campaign,
             utm_source,
@@ -136,90 +135,56 @@ impl LinkForm {
             zone: zone.name().to_owned(),
             valid_from,
             valid_time,
+            expires_at: expires_day,
+            expires_time,
+            expires_exact: expires_at.map_or_else(String::new, |exact| exact.to_string()),
+            expired_url: expired_url.as_ref().map_or_else(String::new, ToString::to_string),
             max_visits: limit.map_or_else(String::new, |limit| limit.max.to_string()),
             forward_query: tick(*forward_query),
             forward_path: tick(*forward_path),
-            redirect_status: vec![redirect_status.map(|status| status.get().to_string()).unwrap_or_default()],
+            redirect_status: redirect_status.map(|status| status.get().to_string()).unwrap_or_default(),
             social_title,
             social_description,
             social_image,
             version: Some(link.version),
             ..Self::default()
         };
-        let stored = Stored::of(content);
-        // Saving normally copies the link's UTM parameters to the targets of its redirect rules. Turn that off if it
-        // would change a rule that the user hasn't edited.
-        form.rules_as_typed = tick(form.with_campaign(stored.clone(), target, target) != stored);
-        form.show(stored, zone);
+        form.set_rows(rules.iter().map(Row::of).collect());
+        // Saving normally copies the link's UTM parameters to its other targets. Turn that off if it would change one
+        // that the user hasn't edited.
+        form.rules_as_typed =
+            tick(form.other_targets(target, target) != (form.filled_rows(), form.expired_url.clone()));
         form.remember_values();
-        form
-    }
-
-    /// The same, as the release of the submitted form would show it. Earlier releases have a row for every rule.
-    pub(super) fn counterpart(&self, alias: String, link: &Link, zone: &Zone) -> Self {
-        let mut form = Self::of(alias, link, zone);
-        if self.afterwards.is_empty() {
-            let Stored { expires_at, rules } = Stored::of(link.content_or_blank());
-            form.set_ending(Ending::new(expires_at, String::new(), zone));
-            form.set_rows(rules);
-            form.remember_values();
-        }
         form
     }
 
     /// The form for a new link that is like this one, except for its names.
     pub(super) fn duplicate(link: &Link, domain: String, zone: &Zone) -> Self {
-        let content = link.content_or_blank();
-        let original_url = content.url.as_str().to_owned();
+        let original_url = link.content_or_blank().url.as_str().to_owned();
         let mut form = Self { domain, original_url, ..Self::of(String::new(), link, zone) };
-        // Remove the original's UTM parameters from the redirect rules' targets, so that they get the duplicate's.
-        form.show(form.with_campaign(Stored::of(content), &form.original_url, &form.url), zone);
-        form
+        // Remove the original's UTM parameters from the other targets, so that they get the duplicate's.
+        let (rows, expired_url) = form.other_targets(&form.original_url, &form.url);
+        form.set_rows(rows);
+        Self { expired_url, ..form }
     }
 
-    fn show(&mut self, stored: Stored, zone: &Zone) {
-        let (ending, rows) = ending::split(stored, zone);
-        self.set_ending(ending);
-        self.set_rows(rows);
-    }
-
-    fn ending(&self) -> Ending {
-        Ending {
-            day: self.expires_at.clone(),
-            time: self.expires_time.clone(),
-            exact: self.expires_exact.parse().ok(),
-            address: self.address().to_owned(),
-        }
-    }
-
-    fn set_ending(&mut self, Ending { day, time, exact, address }: Ending) {
-        self.expires_at = day;
-        self.expires_time = time;
-        self.expires_exact = exact.map_or_else(String::new, |exact| exact.to_string());
-        self.afterwards = vec![address];
+    /// The time in "Works until".
+    fn end(&self, zone: &Zone) -> Result<Option<UnixMs>, Problem> {
+        Moment::End.read(&self.expires_at, &self.expires_time, self.expires_exact.parse().ok(), zone)
     }
 
     /// The address in "Afterwards, send visitors to".
     pub(super) fn address(&self) -> &str {
-        self.afterwards.first().map_or("", |address| unwrapped(address))
+        unwrapped(&self.expired_url)
     }
 
-    /// Whether saving this form has made its first row the end of the `saved` link, which the form shows in other fields.
-    pub(super) fn has_made_row_the_end(&self, saved: &Link) -> bool {
-        !self.afterwards.is_empty() && self.address().is_empty() && has_address(saved)
-    }
-
-    /// Updates the rules' targets when the link's target changes from `old` to `new`. They get the UTM parameters of
-    /// `new`, unless `rules_as_typed` is set.
-    fn with_campaign(&self, mut stored: Stored, old: &str, new: &str) -> Stored {
-        if self.rules_as_typed.is_empty() {
-            let (_, old) = campaign::split(old);
-            let (_, new) = campaign::split(new);
-            for rule in &mut stored.rules {
-                rule.url = campaign::follow(&rule.url, &old, &new);
-            }
-        }
-        stored
+    /// The rows and the address for afterwards, when the link's target changes from `old` to `new`. They get the UTM
+    /// parameters of `new`, unless `rules_as_typed` is set.
+    fn other_targets(&self, old: &str, new: &str) -> (Vec<Row>, String) {
+        let follow =
+            |url: &str| if self.rules_as_typed.is_empty() { with_campaign(url, old, new) } else { url.to_owned() };
+        let rows = self.filled_rows().into_iter().map(|row| Row { url: follow(&row.url), ..row });
+        (rows.collect(), follow(self.address()))
     }
 
     pub(super) fn has_status(&self, status: &str) -> bool {
@@ -227,12 +192,12 @@ impl LinkForm {
     }
 
     fn chosen_status(&self) -> &str {
-        self.redirect_status.first().map_or("", String::as_str)
+        &self.redirect_status
     }
 
     /// The entered notes, with line breaks normalized as in a stored link.
     pub(super) fn typed_notes(&self) -> String {
-        Notes::unify_line_breaks(self.notes.first().map_or("", |notes| notes.trim()))
+        Notes::unify_line_breaks(self.notes.trim())
     }
 
     fn campaign(&self) -> [&str; 5] {
@@ -298,6 +263,7 @@ impl LinkForm {
             tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
             valid_from: schedule.valid_from,
             expires_at: schedule.expires_at,
+            expired_url: schedule.expired_url,
             max_visits: changed(&self.max_visits, &before.max_visits)
                 .map(|most| number("max_visits", most))
                 .transpose()?,
@@ -315,22 +281,20 @@ impl LinkForm {
         })
     }
 
-    /// An update with the start, the expiry and the rules, as far as they differ from the link's `content`.
+    /// An update with the start, the end and the other targets, as far as they differ from the link's `content`.
     fn change_of_schedule(
         &self,
         content: &LinkContent,
         target: &str,
         zone: &Zone,
     ) -> Result<UpdateLinkRequest, Problem> {
-        let old = Stored::of(content);
         let old_start = content.options.valid_from;
-        let ending = self.ending();
         let start = Moment::Start.read(&self.valid_from, &self.valid_time, old_start, zone)?;
-        let end = ending.moment(zone)?;
-        let new = self.with_campaign(ending::join(&ending, self.filled_rows(), zone)?, content.url.as_str(), target);
+        let end = self.end(zone)?;
+        let (rows, address) = self.other_targets(content.url.as_str(), target);
 
         // Only new times are checked, so that a link with odd times from the API can still get another title.
-        if (start.is_some() && start != old_start) || (end.is_some() && end != old.end()) {
+        if (start.is_some() && start != old_start) || (end.is_some() && end != content.expires_at) {
             if zone.unless(&self.zone).is_err() {
                 return Err(wrong("zone", "your time zone is unknown here; choose one from this list"));
             }
@@ -342,34 +306,27 @@ impl LinkForm {
         if start != old_start {
             change.valid_from = Some(start.map(|start| start.to_string()));
         }
-        if new.expires_at != old.expires_at {
-            change.expires_at = Some(new.expires_at.map(|expiry| expiry.to_string()));
+        if end != content.expires_at {
+            change.expires_at = Some(end.map(|end| end.to_string()));
         }
-        if new.rules != old.rules {
-            change.rules = Some(Some(rules::of_rows(new.rules)?));
+        if address != content.options.expired_url.as_ref().map_or("", TargetUrl::as_str) {
+            change.expired_url = Some(given(&address));
+        }
+        if !content.options.rules.iter().map(Row::of).eq(rows.iter().cloned()) {
+            change.rules = Some(Some(rules::of_rows(rows)?));
         }
         Ok(change)
     }
 }
 
-/// Whether the form shows the link's first rule as "Works until" and the address for afterwards.
-pub(super) fn has_address(link: &Link) -> bool {
-    Stored::of(link.content_or_blank()).has_address()
+/// Another target of a link, after the link's own has changed from `old` to `new`: with the campaign of `new`.
+pub(super) fn with_campaign(url: &str, old: &str, new: &str) -> String {
+    campaign::follow(url, &campaign::split(old).1, &campaign::split(new).1)
 }
 
-/// "Works until" in words, for an address for afterwards that applies from `start` on.
-pub(super) fn end_in_words(start: UnixMs, zone: &Zone) -> String {
-    let (day, time) = Moment::Afterwards.fields(Some(start), zone);
-    times::in_words(&day, &time)
-}
-
-/// The number of the row that shows the link's rule at `index`. `None` if that rule is the address for afterwards.
-pub(super) fn row_of_rule(link: &Link, index: usize) -> Option<usize> {
-    match (has_address(link), index) {
-        (true, 0) => None,
-        (true, _) => Some(index),
-        (false, _) => Some(index + 1),
-    }
+/// The end of a link for a day and a time as they were typed. `None` if both are empty.
+pub(super) fn read_end(day: &str, time: &str, zone: &Zone) -> Result<Option<UnixMs>, Problem> {
+    Moment::End.read(day, time, None, zone)
 }
 
 fn given(text: &str) -> Option<String> {

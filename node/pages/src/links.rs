@@ -3,7 +3,7 @@
 mod actions;
 mod export;
 mod filter;
-mod marks;
+pub(super) mod marks;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

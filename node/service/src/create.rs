@@ -31,7 +31,7 @@ use stint_tasks::batch::Batcher;
 use stint_tasks::shares::Shares;
 
 pub use self::authors::Author;
-pub use self::error::CreateError;
+pub use self::error::{CreateError, TargetField};
 pub use self::restoring::{SpareKeys, TeamsByName};
 use super::edits::Edits;
 use super::passwords::{Password, Passwords};
@@ -220,7 +220,7 @@ impl CreateLinks {
         let refused = match completed {
             Ok(new) if request.alias.is_some() => return Box::pin(self.insert_named(new, request)).await,
             Ok(new) => return self.insert(new, &request).await,
-            Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_)))
+            Err(error @ CreateError::Target(TargetField::Url, TargetRefusal::LeadsBack(_)))
                 if reuse && request.untagged_target().is_some() =>
             {
                 return Box::pin(self.find_shortened(&request)).await?.ok_or(error);
@@ -275,19 +275,19 @@ impl CreateLinks {
         &self,
         url: Option<&TargetUrl>,
         rules: &[Rule],
+        expired_url: Option<&TargetUrl>,
         is_lenient: bool,
     ) -> Result<(), CreateError> {
-        let check = |rule, url| match self.targets.check(url) {
+        let check = |field, url| match self.targets.check(url) {
             Err(TargetRefusal::Blocked(_) | TargetRefusal::Shortener(_) | TargetRefusal::Private(_)) if is_lenient => {
                 Ok(())
             }
-            outcome => outcome.map_err(|refusal| CreateError::Target(rule, refusal)),
+            outcome => outcome.map_err(|refusal| CreateError::Target(field, refusal)),
         };
-        if let Some(url) = url {
-            check(None, url)?;
-        }
+        url.map(|url| check(TargetField::Url, url)).transpose()?;
+        expired_url.map(|url| check(TargetField::ExpiredUrl, url)).transpose()?;
         for (index, rule) in rules.iter().enumerate() {
-            check(Some(index), &rule.url)?;
+            check(TargetField::Rule(index), &rule.url)?;
             let lacks_countries = !rule.countries.is_empty() && !self.knows_countries;
             if lacks_countries && !is_lenient {
                 return Err(CreateError::NoCountries(index));

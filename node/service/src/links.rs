@@ -244,11 +244,13 @@ impl ManageLinks {
 
     /// Returns the content after the change.
     fn check_change(&self, change: &LinkChange, mut content: LinkContent) -> Result<LinkContent, LinkError> {
-        self.create.check_targets(change.url.as_ref(), change.rules.as_deref().unwrap_or_default(), false)?;
-        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.now()) {
+        let (rules, expired_url) = (change.rules.as_deref().unwrap_or_default(), change.expired_url.as_ref());
+        self.create.check_targets(change.url.as_ref(), rules, expired_url.and_then(Option::as_ref), false)?;
+        change.clone().apply(&mut content);
+        let may_have_ended = content.options.expired_url.is_some();
+        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.now() && !may_have_ended) {
             return Err(CreateError::ExpiryPassed(expiry).into());
         }
-        change.clone().apply(&mut content);
         CreateError::check_period(content.options.valid_from, content.expires_at)?;
         Ok(content)
     }

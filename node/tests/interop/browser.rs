@@ -240,7 +240,7 @@ async fn a_person_imports_a_file_and_a_pasted_list_with_and_without_javascript()
         browser.sees("Imported 2 links").await;
         browser.sees(&format!("b.example/{has_scripts}")).await;
     }
-    assert_eq!(browser.end(&["/ui/new"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/shorten"]).await, [""; 0]);
 }
 
 /// Creates links, of which one has the longest texts that are allowed, and a namespace.

@@ -28,7 +28,7 @@ async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
             if found.as_str().starts_with(&format!("http://{address}")) {
                 assert!(found.path().starts_with("/s/"), "{path} leads to {found}");
                 let mut reached = open(&found).await;
-                if found.path() == "/s/ui/create" {
+                if found.path() == "/s/ui/shorten" {
                     assert_eq!(reached.header("location"), "/s/", "the form's target leads back to the form");
                     reached = open(&at("/s/")).await;
                 } else if found.path().starts_with("/s/ui/") && found.path() != "/s/ui/report" {
@@ -42,7 +42,7 @@ async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
     let front = addresses(&open(&at("/s/")).await);
     assert!(["/s/", "/s/login", "/s/docs/"].iter().all(|known| front.iter().any(|found| found == known)));
     let origin = format!("http://{address}");
-    let made = signed_in.send("/", &[("origin", &origin)], &[("url", "https://a.example/")]).await;
+    let made = signed_in.send("/ui/shorten", &[("origin", &origin)], &[("url", "https://a.example/")]).await;
     assert!(made.text().contains(&public_url), "the form works: {made:?}");
     let script = open(&at("/s/static/stint.js")).await;
     assert!(!script.text().contains("\"/") && !script.text().contains("`/"), "{}", script.text());

@@ -176,6 +176,11 @@ async fn each_file_of_another_product_gives_its_links() {
 }
 
 #[tokio::test]
+async fn no_file_loses_a_link_or_its_protection() {
+    check_all(include_str!("import_cases/protection.txt"), "").await;
+}
+
+#[tokio::test]
 async fn each_update_changes_its_links_and_no_others() {
     check_all(include_str!("import_cases/updates.txt"), BEFORE).await;
 }

@@ -183,10 +183,10 @@ async fn several_urls_on_the_front_page_become_one_link_only_if_the_visitor_says
     let node = TestNode::start().await;
     let mut visitor = Browser::new(&node.client());
     let url = "https://a.example/https://b.example/";
-    says(&visitor.submit("/", &[("url", url)]).await, 422, "Sign in and import");
+    says(&visitor.submit("/ui/shorten", &[("url", url)]).await, 422, "Sign in and import");
     let all = async || node.client().get("/api/v1/links?owner=all").await.json()["links"].take();
     assert_eq!(all().await, json!([]));
-    says(&visitor.submit("/", &[("url", url), ("single", "yes")]).await, 200, "Your short link is ready");
+    says(&visitor.submit("/ui/shorten", &[("url", url), ("single", "yes")]).await, 200, "Your short link is ready");
     assert_eq!(all().await[0]["url"], url);
 }
 

@@ -22,7 +22,7 @@ async fn an_edited_field_wins_over_a_pasted_parameter_and_that_over_an_untouched
             .await;
         let url = format!("<https://b.example/{pasted}>");
         let form = [("url", &*url), ("alias", "sale"), ("utm_campaign", campaign), ("utm_source", "mail")];
-        assert_eq!(browser.submit("/ui/links/sale/settings", &form).await.status, 303);
+        assert_eq!(browser.submit("/ui/links/sale/save", &form).await.status, 303);
         assert_eq!(shop.location("sale").await, format!("https://b.example/{expected}"));
     }
 }

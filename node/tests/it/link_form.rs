@@ -1,5 +1,6 @@
 //! One form makes one link, and changes it later.
 
+mod exports;
 mod form;
 mod offers;
 mod untouched;
@@ -14,8 +15,8 @@ async fn a_form_that_is_sent_twice_makes_one_link_and_errors_use_its_words() {
     let node = TestNode::start().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     let form = [("url", "https://example.com/"), ("title", "Sale"), ("once", "5f")];
-    let first = browser.submit("/ui/new", &form).await;
-    assert_eq!(browser.submit("/ui/new", &form).await.header("location"), first.header("location"));
+    let first = browser.submit("/ui/shorten", &form).await;
+    assert_eq!(browser.submit("/ui/shorten", &form).await.header("location"), first.header("location"));
     shop.create(&json!({ "url": "https://example.com/", "alias": "taken" })).await;
     assert_eq!(shop.get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 2);
     for (field, value, advice) in [
@@ -24,7 +25,7 @@ async fn a_form_that_is_sent_twice_makes_one_link_and_errors_use_its_words() {
         ("expires_time", "10:00", "Choose a day too, or remove the time."),
         ("rule_url", "https://example.com/x", "Choose a device, a language, a country or a time."),
     ] {
-        let page = browser.submit("/ui/new", &[("url", "https://example.com/other"), (field, value)]).await;
+        let page = browser.submit("/ui/shorten", &[("url", "https://example.com/other"), (field, value)]).await;
         assert!(page.text().contains(advice) && page.text().contains(value), "{}", page.text());
     }
 }
@@ -34,11 +35,13 @@ async fn an_unfinished_row_is_shown_and_a_tag_is_saved_in_one_spelling() {
     let node = TestNode::start().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     for condition in [("rule_languages", "de"), ("rule_devices", "windows")] {
-        let page = browser.submit("/ui/new", &[("url", "https://example.com/"), ("rule_url", ""), condition]).await;
+        let page = browser.submit("/ui/shorten", &[("url", "https://example.com/"), ("rule_url", ""), condition]).await;
         assert!(page.text().contains("Enter where these visitors go"), "{}", page.text());
         assert!(page.text().contains("<details id=\"rules\" open>"), "the advice is hidden");
     }
-    browser.submit("/ui/new", &[("url", "https://example.com/"), ("alias", "sale"), ("tags", "Xmas, a, xmas")]).await;
+    browser
+        .submit("/ui/shorten", &[("url", "https://example.com/"), ("alias", "sale"), ("tags", "Xmas, a, xmas")])
+        .await;
     assert_eq!(shop.get("/api/v1/links/sale").await.json()["tags"], json!(["Xmas", "a"]));
 }
 
@@ -100,10 +103,10 @@ async fn a_url_in_brackets_is_one_link_and_pages_for_visitors_have_no_bar() {
     let mut visitor = Browser::new(&node.visitor());
     for (number, (open, close)) in [("<", ">"), ("<", ">."), ("“", "”"), ("(", ")")].into_iter().enumerate() {
         let (url, alias) = (format!("{open}https://example.com/a_(b){close}"), format!("link-{number}"));
-        assert_eq!(visitor.submit("/", &[("url", &url), ("alias", &alias)]).await.status, 200, "{url}");
+        assert_eq!(visitor.submit("/ui/shorten", &[("url", &url), ("alias", &alias)]).await.status, 200, "{url}");
         assert_eq!(node.visitor().location(&alias).await, "https://example.com/a_(b)");
     }
-    let list = visitor.submit("/", &[("url", "<https://a.example/><https://b.example/>")]).await;
+    let list = visitor.submit("/ui/shorten", &[("url", "<https://a.example/><https://b.example/>")]).await;
     assert!(list.text().contains("like 2 links") && list.text().contains(">https://a.example/</li>"), "{list:?}");
     node.client().create(&json!({ "url": "https://example.com/", "alias": "locked", "password": "sesame" })).await;
     for path in ["/link-0+", "/locked", "/unknown"] {
@@ -121,10 +124,10 @@ async fn forms_begin_with_the_teams_default_domain_which_only_its_admins_choose(
         let mut manager = Browser::signed_in(&admin, key["key"].as_str().unwrap()).await;
         let (mut member, _) = Browser::of_shop(&admin).await;
         let choice = |host| [("more", "default-domain"), ("domain", host)];
-        assert_eq!(member.submit("/ui/new", &choice("go.example")).await.status, 403);
-        assert_eq!(manager.submit("/ui/new", &choice("unknown.example")).await.status, 422);
+        assert_eq!(member.submit("/ui/shorten", &choice("go.example")).await.status, 403);
+        assert_eq!(manager.submit("/ui/shorten", &choice("unknown.example")).await.status, 422);
         for host in ["go.example", ""] {
-            assert_eq!(manager.submit("/ui/new", &choice(host)).await.status, 200);
+            assert_eq!(manager.submit("/ui/shorten", &choice(host)).await.status, 200);
             for page in ["/ui/new", "/ui/links"] {
                 assert_eq!(member.open(page).await.text().contains("\"go.example\" selected"), !host.is_empty());
             }
@@ -153,9 +156,9 @@ async fn only_the_duplicate_of_a_protected_link_speaks_of_an_original() {
     let page = browser.open("/ui/new?duplicate=locked").await;
     assert!(page.text().contains("The original has a password") && !page.text().contains("remove_password"));
     let more = [("more", "rules"), ("needs_password", between(&page, "name=\"needs_password\" value=\"", '"'))];
-    assert!(browser.submit("/ui/new", &more).await.text().contains("The original has a password"));
+    assert!(browser.submit("/ui/shorten", &more).await.text().contains("The original has a password"));
     let form = [("url", "https://example.com/other"), ("alias", "locked"), ("password", "*")];
-    assert!(browser.submit("/ui/new", &form).await.text().contains("Not saved. Enter it again."));
+    assert!(browser.submit("/ui/shorten", &form).await.text().contains("Not saved. Enter it again."));
 }
 
 #[tokio::test]
@@ -163,13 +166,13 @@ async fn the_server_requires_the_password_of_a_duplicate_and_one_that_was_entere
     let node = TestNode::start().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     for field in ["password", "password_again"] {
-        let page = browser.submit("/ui/new", &[("more", "rules"), (field, "yes")]).await;
+        let page = browser.submit("/ui/shorten", &[("more", "rules"), (field, "yes")]).await;
         assert!(page.text().contains("name=\"password_again\""), "{page:?}");
     }
     for (field, advice) in [("needs_password", "enter one for its duplicate"), ("password_again", "password again")] {
         for password in ["", " "] {
             let form = [("url", "https://example.com/"), (field, "yes"), ("password", password)];
-            let page = browser.submit("/ui/new", &form).await;
+            let page = browser.submit("/ui/shorten", &form).await;
             assert!(page.status == 422 && page.text().contains(advice), "{page:?}");
         }
     }
@@ -181,7 +184,7 @@ async fn the_offer_to_import_a_pasted_list_names_the_options_that_it_leaves_out(
     let node = TestNode::start().await;
     let (mut browser, _) = Browser::of_shop(&node.client()).await;
     let list = ("url", "https://a.example/ https://b.example/");
-    let plain = browser.submit("/ui/new", &[list]).await;
+    let plain = browser.submit("/ui/shorten", &[list]).await;
     assert!(plain.text().contains("Import them all") && plain.text().contains("\"options\" open hidden"), "{plain:?}");
     for (field, value, name) in [
         ("password", "sesame", "password"),
@@ -192,7 +195,7 @@ async fn the_offer_to_import_a_pasted_list_names_the_options_that_it_leaves_out(
         ("utm_source", "mail", "campaign"),
         ("redirect_status", "301", "redirect type"),
     ] {
-        let page = browser.submit("/ui/new", &[list, (field, value)]).await;
+        let page = browser.submit("/ui/shorten", &[list, (field, value)]).await;
         assert_eq!(between(&page, "leaves out the options below: ", '.'), name);
         assert!(!page.text().contains("Import them all") && !page.text().contains("sesame"), "{page:?}");
     }
@@ -207,13 +210,13 @@ async fn the_pages_say_where_everybody_goes_after_an_offer_has_ended() {
     let offer = json!({ "url": "https://example.com/offer", "until": "2022-02-02T00:00:00Z" });
     let coming = json!({ "url": "https://example.com/next", "from": "2090-01-01T00:00:00Z" });
     for (alias, rules, expected) in [
-        ("ended", json!([over, phones]), Some(("Since 1 January 2021, everybody goes to", "schedule"))),
+        ("ended", json!([over, phones]), Some(("Since 1 January 2021, everybody goes to", "target-1"))),
         (
             "phones",
             json!([phones, over]),
             Some(("Since 1 January 2021, everybody who fits no earlier rule goes to", "target-2")),
         ),
-        ("later", json!([coming, offer, over]), Some(("Since 2 February 2022, everybody goes to", "target-2"))),
+        ("later", json!([coming, offer, over]), Some(("Since 2 February 2022, everybody goes to", "target-3"))),
         ("usual", json!([coming, offer, phones]), None),
     ] {
         shop.create(&json!({ "url": "https://example.com/", "alias": alias, "rules": rules })).await;
@@ -241,7 +244,7 @@ async fn a_first_row_from_a_date_ends_an_offer_for_phones_too_and_a_later_row_ge
         [("first", [over, ios, android], "over", false), ("last", [ios, android, over], "app", true)]
     {
         let fields = [&[("url", "https://example.com/"), ("alias", alias)][..], &rows.concat()].concat();
-        let made = browser.submit("/ui/new", &fields).await;
+        let made = browser.submit("/ui/shorten", &fields).await;
         for path in [made.header("location").trim_end_matches("#result"), &format!("/ui/links/{alias}/settings")] {
             let page = browser.open(path).await;
             assert_eq!(page.text().matches("of the other targets</a>:").count(), usize::from(has_note), "{path}");
@@ -256,7 +259,7 @@ async fn a_first_row_from_a_date_ends_an_offer_for_phones_too_and_a_later_row_ge
 
     // A row that still lacks its target keeps its place.
     let fields = [&[("url", "https://example.com/")][..], &row("", "2021-01-01", ""), &ios].concat();
-    let refused = browser.submit("/ui/new", &fields).await;
+    let refused = browser.submit("/ui/shorten", &fields).await;
     assert!(between(&refused, "id=\"target-1\"", '>').contains("aria-invalid"), "{}", refused.text());
     assert!(between(&refused, "id=\"from-1\"", '>').contains("2021-01-01"));
 }
@@ -275,19 +278,19 @@ async fn a_group_is_folded_until_it_has_a_value_or_an_error() {
         ("other_names", "api", "more-names", "api"),
         ("utm_source", "mail", "campaign", "mail"),
         ("expires_at", "2020-01-31", "schedule", "Until 31 Jan 2020"),
-        ("afterwards", "https://example.com/e", "schedule", "Afterwards: example.com/e"),
+        ("expired_url", "https://example.com/e", "schedule", "Afterwards: example.com/e"),
         ("max_visits", "5000", "access", "Up to 5,000 visits"),
         ("social_title", "Sale", "preview", "Sale"),
         ("rule_devices", "android", "rules", "Android"),
         ("forward_path", "on", "redirect", "Passes on a longer path"),
     ] {
         let page = browser
-            .submit("/ui/create", &[("more", "options"), (field, value), ("afterwards", ""), ("rule_url", "")])
+            .submit("/ui/shorten", &[("more", "options"), (field, value), ("expired_url", ""), ("rule_url", "")])
             .await;
         assert_eq!(open(page.text()), [group]);
         assert!(page.text().contains(&format!(">{heading}</span></summary>")), "{heading} in {page:?}");
     }
-    let refused = browser.submit("/ui/create", &[("url", "https://example.com/"), ("password_again", "yes")]).await;
+    let refused = browser.submit("/ui/shorten", &[("url", "https://example.com/"), ("password_again", "yes")]).await;
     assert_eq!(open(refused.text()), ["access"]);
 }
 
@@ -324,7 +327,7 @@ async fn a_reached_rate_limit_keeps_the_form_without_scripts() {
     let node = TestNode::start_with(&[("http.limits.create", "1/1h")]).await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     shop.create(&json!({ "url": "https://example.com/first" })).await;
-    let refused = browser.submit("/", &[("url", "https://example.com/second"), ("title", "Kept")]).await;
+    let refused = browser.submit("/ui/shorten", &[("url", "https://example.com/second"), ("title", "Kept")]).await;
     assert_eq!(refused.status, 429);
     assert!(refused.header("retry-after").parse::<u64>().unwrap() > 0);
     for kept in ["value=\"https://example.com/second\"", "value=\"Kept\"", "id=\"url-error\""] {

@@ -75,17 +75,17 @@ async fn the_form_changes_notes_only_if_they_were_edited() {
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     let notes = async || shop.get(PATH).await.json()["notes"].clone();
     let form = [("url", URL), ("alias", "sale")];
-    browser.submit("/ui/new", &[&form[..], &[("notes", "a\r\nb")]].concat()).await;
+    browser.submit("/ui/shorten", &[&form[..], &[("notes", "a\r\nb")]].concat()).await;
     let page = browser.open("/ui/links/sale/settings").await;
-    assert_eq!(browser.submit("/ui/links/sale/settings", &form).await.status, 303);
+    assert_eq!(browser.submit("/ui/links/sale/save", &form).await.status, 303);
     assert_eq!(notes().await, "a\nb", "a page of an earlier release has no such field");
 
     shop.patch(PATH, &json!({ "notes": "A colleague’s" })).await;
     let shown = between(&page, "name=\"shown\" value=\"", '"');
     let stale = [("notes", "a\r\nb"), ("title", "Mine"), ("version", "1"), ("shown", shown)];
-    let merged = browser.submit("/ui/links/sale/settings", &[&form[..], &stale].concat()).await;
+    let merged = browser.submit("/ui/links/sale/save", &[&form[..], &stale].concat()).await;
     assert!(merged.status == 409 && merged.text().contains(">A colleague’s</textarea>"), "{merged:?}");
-    browser.submit("/ui/links/sale/settings", &[&form[..], &[("notes", "")]].concat()).await;
+    browser.submit("/ui/links/sale/save", &[&form[..], &[("notes", "")]].concat()).await;
     assert_eq!(notes().await, Value::Null);
 }
 

@@ -26,6 +26,7 @@ mod doctor;
 mod documents;
 mod domains;
 mod durable_files;
+mod expired_url;
 mod fences;
 mod follow;
 mod growing;

@@ -58,9 +58,9 @@ async fn the_other_names_of_a_deleted_link_get_a_new_target_only_on_request() {
     shop.delete("/api/v1/links/menu").await;
     assert!(shop.try_create(&link(None, Some("lunch"), "new")).await.problem(409, "alias-taken").contains("`menu`"));
     let form = [("url", "https://example.com/new"), ("alias", "menu"), ("other_names", "lunch")];
-    assert_eq!(browser.submit("/ui/new", &form[..2]).await.status, 409);
+    assert_eq!(browser.submit("/ui/shorten", &form[..2]).await.status, 409);
     assert_eq!(visit(&shop, "localhost", "lunch").await, "410");
-    browser.submit("/ui/new", &form).await;
+    browser.submit("/ui/shorten", &form).await;
     assert_eq!(visit(&shop, "localhost", "lunch").await, "new");
 }
 

@@ -80,16 +80,16 @@ async fn a_link_is_edited_on_its_page_and_mistakes_are_explained_there() {
     assert!(page.text().contains("/api/v1/links/menu/qr") && !page.text().contains("<b>"), "{}", page.text());
 
     let fields = |url, day| [("url", url), ("title", LONG), ("tags", "a, b"), ("expires_at", day), ("max_visits", "5")];
-    let wrong = browser.submit("/ui/links/menu", &fields("javascript:alert(1)", "2999-01-31")).await;
+    let wrong = browser.submit("/ui/links/menu/save", &fields("javascript:alert(1)", "2999-01-31")).await;
     assert_eq!(wrong.status, 422);
     assert!(wrong.text().contains("aria-invalid=\"true\"") && wrong.text().contains("value=\"a, b\""), "{wrong:?}");
     assert_eq!(client.get("/api/v1/links/menu").await.json(), before, "nothing was changed");
-    let saved = browser.submit("/ui/links/menu", &fields("https://example.com/new", "2999-01-31")).await;
+    let saved = browser.submit("/ui/links/menu/save", &fields("https://example.com/new", "2999-01-31")).await;
     assert_eq!((saved.status.as_u16(), saved.header("location")), (303, "/ui/links/menu/settings#done"));
     let after = client.get("/api/v1/links/menu").await.json();
     assert_eq!((&after["url"], &after["tags"]), (&json!("https://example.com/new"), &json!(["a", "b"])));
     assert_eq!(after["expires_at"], before["expires_at"], "an expiry that wasn't edited keeps its time");
-    browser.submit("/ui/links/menu", &fields("https://example.com/new", "2999-02-01")).await;
+    browser.submit("/ui/links/menu/save", &fields("https://example.com/new", "2999-02-01")).await;
     assert_eq!(client.get("/api/v1/links/menu").await.json()["expires_at"], "2999-02-01T23:59:59.999Z");
 
     let missing = browser.open("/ui/links/none").await;
@@ -97,7 +97,7 @@ async fn a_link_is_edited_on_its_page_and_mistakes_are_explained_there() {
 
     let (mut reader, _) = sign_in(&node, "shop", &["links:read"]).await;
     assert!(!reader.open("/ui/links/menu/settings").await.text().contains("name=\"max_visits\""));
-    assert_eq!(reader.submit("/ui/links/menu", &fields("https://evil.example/", "")).await.status, 403);
+    assert_eq!(reader.submit("/ui/links/menu/save", &fields("https://evil.example/", "")).await.status, 403);
     assert_eq!(reader.submit("/ui/links", &[("code", "menu"), ("do", "enable")]).await.status, 403);
     let (stranger, _) = sign_in(&node, "other", &["links:read", "links:write"]).await;
     assert_eq!(stranger.open("/ui/links/menu").await.status, 403);

@@ -91,11 +91,12 @@ async fn pages_offer_a_domain_only_if_the_team_has_one_and_act_on_the_link_that_
     let admin = node.client();
     register(&admin, "theirs.test", json!({ "teams": [1] })).await;
     let mut browser = Browser::signed_in(&admin, &new_key(&admin, "ours").await).await;
-    assert_eq!(browser.submit("/", &[("url", "https://example.com/")]).await.status, 303);
+    assert_eq!(browser.submit("/ui/shorten", &[("url", "https://example.com/")]).await.status, 303);
     for page in ["/ui/new", "/ui/links", "/ui/statistics"] {
         assert!(!browser.open(page).await.text().contains("name=\"domain\""), "{page}");
     }
-    let refused = browser.submit("/", &[("url", "https://example.com/kept"), ("domain", "theirs.test")]).await;
+    let refused =
+        browser.submit("/ui/shorten", &[("url", "https://example.com/kept"), ("domain", "theirs.test")]).await;
     assert!(refused.status == 403 && refused.text().contains("other teams") && refused.text().contains("/kept"));
 
     register(&admin, GO, json!({})).await;
@@ -103,9 +104,10 @@ async fn pages_offer_a_domain_only_if_the_team_has_one_and_act_on_the_link_that_
         let page = browser.open(page).await;
         assert!(page.text().contains("<option value=\"go.test\"") && !page.text().contains("theirs.test"), "{page:?}");
     }
-    browser.submit("/", &[("url", "https://example.com/first"), ("alias", "sale")]).await;
-    let made =
-        browser.submit_and_follow("/", &[("url", "https://example.com/go"), ("alias", "sale"), ("domain", GO)]).await;
+    browser.submit("/ui/shorten", &[("url", "https://example.com/first"), ("alias", "sale")]).await;
+    let made = browser
+        .submit_and_follow("/ui/shorten", &[("url", "https://example.com/go"), ("alias", "sale"), ("domain", GO)])
+        .await;
     assert!(made.text().contains("href=\"https://go.test/sale\""));
     let qr = async |query: &str| admin.get(&format!("/api/v1/links/sale/qr{query}")).await;
     assert!(qr("?domain=go.test").await.status == 200 && qr("?domain=go.test").await.body != qr("").await.body);

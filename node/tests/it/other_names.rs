@@ -82,9 +82,9 @@ async fn only_those_who_could_rename_a_link_give_it_names_and_the_form_says_whic
     shop.create(&request).await;
 
     let form = |names| [("url", OTHER), ("alias", "sale"), ("other_names", names)];
-    let page = browser.submit("/ui/new", &form("deal, offer")).await;
+    let page = browser.submit("/ui/shorten", &form("deal, offer")).await;
     assert!(page.text().contains("id=\"other_names-help\" role=\"alert\">“offer” belongs to another"), "{page:?}");
-    browser.submit("/ui/new", &form("deal, ")).await;
-    browser.submit("/ui/links/sale/settings", &form("früh,late")).await;
+    browser.submit("/ui/shorten", &form("deal, ")).await;
+    browser.submit("/ui/links/sale/save", &form("früh,late")).await;
     assert_eq!(shop.get("/api/v1/links/sale").await.json()["former_codes"], json!(["deal", "früh", "late"]));
 }

@@ -22,13 +22,13 @@ async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
         assert_eq!((refused.status.as_u16(), refused.header("content-type")), (401, HTML));
         assert_eq!(refused.header("set-cookie"), "");
     }
-    let unsaved = browser.submit("/", &[("url", "https://example.com/")]).await;
+    let unsaved = browser.submit("/ui/shorten", &[("url", "https://example.com/")]).await;
     assert_eq!(unsaved.header("location"), "/login?next=%2F&unsaved=yes");
 
     let entered = browser.submit("/login", &[("key", &node.key)]).await;
     assert_eq!((entered.status.as_u16(), entered.header("location")), (303, "/"));
     let target = "https://example.com/?a=1&b=ü+%20";
-    let made = browser.submit_and_follow("/", &[("url", target)]).await;
+    let made = browser.submit_and_follow("/ui/shorten", &[("url", target)]).await;
     assert_eq!((made.status.as_u16(), made.header("content-type")), (200, HTML), "{made:?}");
     for page in [&sign_in, &entered, &made] {
         assert!(!format!("{page:?}").contains(&node.key), "the key isn't sent back");
@@ -38,7 +38,7 @@ async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
     let own = format!("http://{}", node.node.address);
     let short = addresses(&made).into_iter().find(|address| address.starts_with(&own)).expect("the short URL is shown");
     assert_eq!(node.visitor().location(&short[own.len() + 1..]).await, "https://example.com/?a=1&b=%C3%BC+%20");
-    let refused = browser.submit("/", &[("url", "example")]).await;
+    let refused = browser.submit("/ui/shorten", &[("url", "example")]).await;
     assert!(refused.status == 422 && refused.text().contains("write it as https://"), "{refused:?}");
 }
 
@@ -47,10 +47,10 @@ async fn a_custom_link_has_the_name_last_day_and_tags_from_the_form() {
     let node = TestNode::start().await;
     let mut browser = Browser::signed_in(&node.client(), &node.key).await;
     let fields = [("url", "https://a.example/"), ("alias", "spring"), ("expires_at", "2099-05-31"), ("tags", "b, a")];
-    assert_eq!(browser.submit("/", &fields).await.status, 303);
+    assert_eq!(browser.submit("/ui/shorten", &fields).await.status, 303);
     let link = node.client().get("/api/v1/links/spring").await.json();
     assert_eq!((&link["expires_at"], &link["tags"]), (&json!("2099-05-31T23:59:59.999Z"), &json!(["a", "b"])));
-    let taken = browser.submit("/", &[("url", "https://b.example/"), fields[1], fields[2]]).await;
+    let taken = browser.submit("/ui/shorten", &[("url", "https://b.example/"), fields[1], fields[2]]).await;
     assert_eq!(taken.status, 409);
     assert!(taken.text().contains("value=\"2099-05-31\""), "the form keeps what was entered: {taken:?}");
 }
@@ -88,7 +88,7 @@ async fn a_form_on_another_site_changes_nothing() {
     }
     assert_eq!(node.visitor().post_with("/api/v1/keys", &[cookie, from_here], &body).await.status, 201);
     for header in [("origin", own.as_str()), from_here, ("user-agent", "curl/8")] {
-        assert_eq!(visitor.send("/", &[header], &fields).await.status, 200, "{header:?}");
+        assert_eq!(visitor.send("/ui/shorten", &[header], &fields).await.status, 200, "{header:?}");
     }
 }
 
@@ -166,8 +166,8 @@ async fn nothing_that_people_enter_becomes_code_in_a_page() {
         browser.open(&format!("/{encoded}")).await,
         browser.open(&format!("/static/{encoded}")).await,
         browser.open(&format!("/login?next={encoded}")).await,
-        browser.submit("/", &fields).await,
-        browser.submit("/", &valid).await,
+        browser.submit("/ui/shorten", &fields).await,
+        browser.submit("/ui/shorten", &valid).await,
     ] {
         let (text, policy) = (page.text(), page.header("content-security-policy"));
         assert!(policy.starts_with("default-src 'none'; ") && !policy.contains("unsafe"), "{page:?}");

@@ -19,7 +19,11 @@ fn says(page: &Response, status: u16, text: &str) {
 }
 
 async fn creates(browser: &mut Browser) -> bool {
-    browser.submit("/", &[("url", "https://example.com/")]).await.header("location").starts_with("/ui/links?made=")
+    browser
+        .submit("/ui/shorten", &[("url", "https://example.com/")])
+        .await
+        .header("location")
+        .starts_with("/ui/links?made=")
 }
 
 /// Opening an invitation, or submitting its form with a mistake, doesn't use it up. It can be accepted exactly once.
@@ -159,17 +163,21 @@ async fn people_switch_between_their_teams_and_operators_to_any() {
     let mut person = press.add("both@example.com", "viewer").await;
     let front = person.open("/").await;
     says(&front, 200, "Switch to <bdi>shop</bdi>");
-    says(&person.submit("/", &[("url", "https://example.com/")]).await, 403, "Your role in this team");
+    says(&person.submit("/ui/shorten", &[("url", "https://example.com/")]).await, 403, "Your role in this team");
     for team in ["0", "1", "99"] {
         assert_eq!(person.submit("/ui/teams/switch", &[("team", team)]).await.status, 403, "{team}");
     }
     let switched = person.submit("/ui/teams/switch", &[("team", between(&front, "name=\"team\" value=\"", '"'))]).await;
     assert_eq!(switched.header("location"), "/ui/links");
     let stale = [("url", "https://example.com/"), ("csrf", between(&front, "name=\"csrf\" value=\"", '"'))];
-    says(&person.send("/", &[("sec-fetch-site", "same-origin")], &stale).await, 403, "switched teams");
+    says(&person.send("/ui/shorten", &[("sec-fetch-site", "same-origin")], &stale).await, 403, "switched teams");
     // The refused form has counted against the rate limit too.
     assert!(creates(&mut person).await && creates(&mut in_shop.clone()).await);
-    assert_eq!(person.submit("/", &stale[..1]).await.status, 429, "all sessions of a person share a rate limit");
+    assert_eq!(
+        person.submit("/ui/shorten", &stale[..1]).await.status,
+        429,
+        "all sessions of a person share a rate limit"
+    );
     assert_eq!(press.open("/api/v1/links").await.json()["links"], json!([]));
 
     let key = node.client().post("/api/v1/keys", &json!({ "name": "shop", "scopes": ["links:write"] })).await.json();

@@ -132,7 +132,7 @@ async fn a_form_of_an_earlier_release_keeps_the_preview_and_the_status() {
     shop.create(&json!({ "url": URL, "alias": "sale", "redirect_status": 301, "social": { "title": "A" } })).await;
     let form = [("url", URL), ("alias", "sale"), ("redirect_status", "")];
     for (fields, expected) in [(&form[..2], [json!(301), json!("A")]), (&form[..], [Value::Null, Value::Null])] {
-        assert_eq!(browser.submit("/ui/links/sale/settings", fields).await.status, 303);
+        assert_eq!(browser.submit("/ui/links/sale/save", fields).await.status, 303);
         let link = shop.get(PATH).await.json();
         assert_eq!([&link["redirect_status"], &link["social"]["title"]], expected.each_ref());
     }

@@ -18,7 +18,7 @@ async fn zones_that_the_system_lacks_work_in_forms_statistics_namespaces_and_imp
     let program = Program::start_with_flags(&dir.path().join("data"), &[], &[system]).await;
     let client = program.client();
 
-    Browser::signed_in(&client, &program.key).await.submit("/ui/new", &form_in("Asia/Calcutta")).await;
+    Browser::signed_in(&client, &program.key).await.submit("/ui/shorten", &form_in("Asia/Calcutta")).await;
     assert_eq!(client.get("/api/v1/links/sale").await.json()["valid_from"], "2030-07-01T03:30:00.000Z");
     assert_eq!(client.get("/api/v1/stats?interval=day&tz=Europe/Kiev").await.status, 200);
 
@@ -39,7 +39,7 @@ async fn a_time_in_an_unknown_zone_is_refused() {
     let node = TestNode::start().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     let without_times = [("url", "https://example.com/"), ("alias", "plain"), ("zone", "Mars/Olympus")];
-    assert_eq!(browser.submit("/ui/new", &without_times).await.status, 303);
+    assert_eq!(browser.submit("/ui/shorten", &without_times).await.status, 303);
     for zone in ["Mars/Olympus", "Etc/Unknown"] {
         for path in ["/ui/new", "/ui/links/plain/settings"] {
             let page = browser.submit(path, &form_in(zone)).await;

@@ -57,7 +57,7 @@ async fn the_provider_is_discovered_once_and_only_for_a_sign_in(site: &Site) {
 
 /// Whether the person can read links, create them, and operate the site.
 async fn rights(browser: &mut Browser) -> [bool; 3] {
-    let created = browser.submit("/", &[("url", "https://example.com/fair")]).await;
+    let created = browser.submit("/ui/shorten", &[("url", "https://example.com/fair")]).await;
     let (links, cluster) = (browser.open("/ui/links").await, browser.open("/ui/cluster").await);
     [links.status == 200, created.status.as_u16() < 400, cluster.status == 200]
 }

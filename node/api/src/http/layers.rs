@@ -55,14 +55,10 @@ pub(super) const LINKS: &str = "/api/v1/links";
 pub(super) const IDS: &str = "/api/v1/ids";
 /// The route for issuing one ID as text.
 pub(super) const NEXT_ID: &str = "/api/v1/namespaces/{name}/next";
-/// The front page, whose form creates a link too.
-const HOME: &str = "/";
 /// The form with which visitors report a link.
 const REPORT: &str = "/ui/report";
-/// The form with all options of a new link.
-const NEW: &str = "/ui/new";
-/// The route to which that form is sent.
-const CREATE: &str = "/ui/create";
+/// The route to which the forms for a new link are sent.
+const SHORTEN: &str = "/ui/shorten";
 /// The route for creating many links.
 pub(super) const BULK: &str = "/api/v1/links/bulk";
 /// The page that creates many links from a file or a pasted list.
@@ -103,7 +99,7 @@ impl<'a> Exchange<'a> {
     fn work(&self) -> Work<'a> {
         let purpose = match (self.route, self.method.0) {
             (FOLLOW, _) => Purpose::Redirects,
-            (LINKS | HOME | NEW | CREATE | BULK, "POST") => Purpose::NewLinks,
+            (LINKS | SHORTEN | BULK, "POST") => Purpose::NewLinks,
             (IDS | NEXT_ID, _) => Purpose::Ids,
             _ if self.creates_link => Purpose::NewLinks,
             _ => Purpose::OtherRequests,

@@ -9,7 +9,7 @@ use stint_model::domain::target_url::TargetUrlError;
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::IdError;
 use stint_model::ports::link_store::StoreError;
-use stint_service::create::CreateError;
+use stint_service::create::{CreateError, TargetField};
 use stint_service::decode_ids::DecodeError;
 use stint_service::issue_ids::{GapCause, IssueError, MAX_COUNT_IN_RANGES};
 use stint_service::keys::tokens::TokenError;
@@ -288,7 +288,7 @@ impl From<CreateError> for Problem {
                 format!("{error}; use one of them, or create a new link"),
             ),
             CreateError::OtherName(cause) => super::links::other_name(*cause),
-            CreateError::Target(rule, refusal) => refuse_target(rule, &refusal),
+            CreateError::Target(field, refusal) => refuse_target(field, &refusal),
             CreateError::NoCountries(rule) => Self::field(
                 ProblemKind::InvalidField,
                 format!("rules[{rule}].countries"),
@@ -329,7 +329,7 @@ impl From<CreateError> for Problem {
     }
 }
 
-fn refuse_target(rule: Option<usize>, refusal: &TargetRefusal) -> Problem {
+fn refuse_target(field: TargetField, refusal: &TargetRefusal) -> Problem {
     let kind = match refusal {
         TargetRefusal::Scheme(_) | TargetRefusal::LongHost => ProblemKind::InvalidUrl,
         TargetRefusal::LeadsBack(_) => ProblemKind::LinkLoop,
@@ -337,8 +337,7 @@ fn refuse_target(rule: Option<usize>, refusal: &TargetRefusal) -> Problem {
             ProblemKind::TargetRefused
         }
     };
-    let field = rule.map_or_else(|| "url".to_owned(), |rule| format!("rules[{rule}].url"));
-    Problem::field(kind, field, refusal.to_string())
+    Problem::field(kind, field.to_string(), refusal.to_string())
 }
 
 impl From<Busy> for Problem {

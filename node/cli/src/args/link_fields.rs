@@ -3,11 +3,12 @@
 use clap::Args;
 
 /// The values of `--clear`.
-pub(super) const CLEARABLE: [&str; 10] = [
+pub(super) const CLEARABLE: [&str; 11] = [
     "title",
     "notes",
     "tags",
     "expires-at",
+    "expired-url",
     "max-visits",
     "redirect-status",
     "social",
@@ -33,6 +34,9 @@ pub struct LinkFields {
     /// When the link expires, with a time zone, such as 2040-08-31T22:00:00Z
     #[arg(long, value_name = "TIME")]
     pub expires_at: Option<String>,
+    /// Where visitors go once the link has expired or is used up
+    #[arg(long, value_name = "URL")]
+    pub expired_url: Option<String>,
     /// How often the link can be followed
     #[arg(long, value_name = "NUMBER")]
     pub max_visits: Option<u64>,

@@ -137,6 +137,9 @@ pub(super) async fn update(
         Some(link) if request.as_object().is_some_and(Map::is_empty) => link,
         _ => client.json(&Call::patch(address, &request)).await?,
     };
+    if link.get("warning").is_some() {
+        console.note(format_args!("warning: {}", link.text("warning")));
+    }
     if args.json { console.print(link) } else { console.print(link.text("short_url")) }
 }
 

@@ -23,6 +23,10 @@ const TOTALS: [&str; 4] = ["/total", "/pagination/total", "/pagination/totalItem
 const NEXT: [&str; 3] = ["/pagination/next", "/pagination/search_after", "/next_cursor"];
 /// The maximum nesting depth of a list of links.
 const MAX_DEPTH: usize = 16;
+/// How many links of a list are held back while its object may still turn out to be a link itself.
+const MAX_HELD: u64 = 200;
+/// How many fields of an object are considered to tell whether it has a name.
+const MAX_NAMES: usize = 200;
 /// How many bytes of a table's name are kept.
 const MAX_TABLE_NAME: usize = 256;
 
@@ -53,9 +57,11 @@ enum Open {
 struct Object {
     /// The JSON text of the fields read so far, except lists of links.
     fields: Vec<u8>,
-    /// Whether the object contains a list of links. Then it isn't a link itself.
-    is_page: bool,
+    /// If the object has a field such as `links`: how many links were found before that.
+    list_at: Option<u64>,
     has_target: bool,
+    /// The names of the fields in `fields`.
+    names: Vec<String>,
     keys: Keys,
 }
 
@@ -92,6 +98,19 @@ fn is_about_export(fields: &[u8]) -> bool {
     fields.starts_with(br#""type":"header","version":"#) || fields.starts_with(br#""type":"database","name":"#)
 }
 
+/// Whether a field with this JSON text is a link's target: an absolute URL, or a path.
+fn is_target(name: &str, value: &[u8]) -> bool {
+    (value.starts_with(b"\"/") || value.contains(&b':'))
+        && value.starts_with(b"\"")
+        && Field::named(name) == Some(Field::Url)
+}
+
+/// Whether the entry of a list is a link.
+fn has_target(entry: &[u8]) -> bool {
+    let fields: Map<String, Value> = serde_json::from_slice(entry).unwrap_or_default();
+    fields.iter().any(|(name, value)| is_target(name, value.to_string().as_bytes()))
+}
+
 /// The table's name, if these are the first fields of a table object in a phpMyAdmin export.
 fn table_name(fields: &[u8]) -> Option<String> {
     let name = fields.strip_prefix(br#""type":"table","name":""#)?.split(|byte| *byte == b'"').next()?;
@@ -115,7 +134,7 @@ impl Document {
 
     /// The text of the next link, and the offset of its end.
     pub(super) fn next(&mut self) -> Result<Option<(Vec<u8>, u64)>, ReadError> {
-        while self.ready.is_empty() {
+        while self.ready.is_empty() || self.open.iter().any(|open| self.holds_back(open)) {
             self.scanner.skip_while(|byte| byte.is_ascii_whitespace() || byte == b',')?;
             let Some(byte) = self.scanner.peek()? else { return self.end().map(|()| None) };
             let link = match (self.open.last(), byte) {
@@ -137,6 +156,31 @@ impl Document {
         }
         self.count += 1;
         Ok(self.ready.pop_front())
+    }
+
+    /// How many links were found, also those that weren't taken yet.
+    fn found(&self) -> u64 {
+        self.count + self.ready.len() as u64
+    }
+
+    /// Whether the next link is in a list of this object. Its name and its target may come after that list, and then the
+    /// list is just one of its fields.
+    fn holds_back(&self, open: &Open) -> bool {
+        matches!(open, Open::Object(Object { list_at: Some(at), .. }) if *at == self.count && self.found() - at <= MAX_HELD)
+    }
+
+    /// Whether an object with a field such as `links` is a page of an API. If it is a link, forgets the list's entries.
+    fn is_page(&mut self, object: &Object) -> Result<bool, ReadError> {
+        let Some(list_at) = object.list_at else { return Ok(false) };
+        let held = list_at.checked_sub(self.count).and_then(|at| usize::try_from(at).ok());
+        let has_links = held.is_none_or(|at| self.ready.range(at..).any(|(link, _)| has_target(link)));
+        if !object.has_target || (has_links && !self.settings.is_table_of_links(&object.names)) {
+            return Ok(true);
+        }
+        let too_long =
+            || self.scanner.error("a link has a long list of other links; put its name and its target first");
+        self.ready.truncate(held.ok_or_else(too_long)?);
+        Ok(false)
     }
 
     fn end(&self) -> Result<(), ReadError> {
@@ -184,7 +228,7 @@ impl Document {
             return Err(self.scanner.error(&format!("the links are more than {MAX_DEPTH} levels deep")));
         }
         let is_array = self.scanner.take()? == b'[';
-        let may_be_map = self.count == 0
+        let may_be_map = self.found() == 0
             && !self.open.iter().any(|open| matches!(open, Open::Array))
             && self.settings.columns.iter().all(|(name, field)| *field != Field::Url || name == "url");
         let keys = if may_be_map { Keys::Undecided(Vec::new()) } else { Keys::Fields };
@@ -195,7 +239,9 @@ impl Document {
     /// Ends an array or object. Returns it if it is a link.
     fn close(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
         self.scanner.take()?;
-        let Some(Open::Object(Object { fields, is_page, keys, .. })) = self.open.pop() else { return Ok(None) };
+        let Some(Open::Object(object)) = self.open.pop() else { return Ok(None) };
+        let is_page = self.is_page(&object)?;
+        let Object { fields, keys, .. } = object;
         match keys {
             Keys::Names => return Ok(None),
             Keys::Undecided(links) if !is_page && is_map(&fields) => {
@@ -231,19 +277,23 @@ impl Document {
         let name = std::str::from_utf8(&quoted).unwrap_or_default().trim_matches('"');
         // YOURLS lists its links as `link_1`, `link_2` and so on.
         let is_numbered = name.strip_prefix("link_").is_some_and(|number| number.parse::<u64>().is_ok());
-        let next = self.scanner.peek()?;
+        let (next, found) = (self.scanner.peek()?, self.found());
         if (LISTS.contains(&name) || is_numbered)
             && matches!(next, Some(b'[' | b'{'))
-            && let Some(Open::Object(object @ Object { has_target: false, .. })) = self.open.last_mut()
+            && let Some(Open::Object(object)) = self.open.last_mut()
+            && !(object.has_target && self.settings.is_table_of_links(&object.names))
             && !matches!(object.keys, Keys::Names)
         {
-            (object.is_page, object.keys) = (true, Keys::Fields);
+            (object.list_at, object.keys) = (object.list_at.or(Some(found)), Keys::Fields);
             self.table = table_name(&object.fields).map(|name| (name, None));
             return self.begin();
         }
         let value = self.value()?;
         let Some(Open::Object(object)) = self.open.last_mut() else { return Ok(()) };
-        object.has_target = object.has_target || value.starts_with(b"\"http") && Field::named(name) == Some(Field::Url);
+        object.has_target = object.has_target || is_target(name, &value);
+        if object.names.len() < MAX_NAMES {
+            object.names.push(name.to_owned());
+        }
         quoted.iter().chain(b":").chain(&value).chain(b",").for_each(|byte| push_bounded(&mut object.fields, *byte));
         let entry = || (name_map::link(&quoted, &value), self.scanner.offset);
         match &mut object.keys {

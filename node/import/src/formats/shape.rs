@@ -321,7 +321,8 @@ fn unknown_header(header: &str, first: &str, settings: &Settings) -> Refusal {
     }
     let names = column_names(&cells(header, delimiter));
     let is_target = |(name, cell): &(&String, Cow<'_, str>)| {
-        may_be_target(cell.trim(), settings) && chosen(&settings.columns, name).or_else(|| Field::named(name)).is_none()
+        (may_be_target(cell.trim(), settings) || cell.trim().starts_with('/'))
+            && chosen(&settings.columns, name).or_else(|| Field::named(name)).is_none()
     };
     let guess =
         likely_target(names.iter().zip(cells(first, delimiter)).filter(is_target)).map(|name| name.trim().to_owned());

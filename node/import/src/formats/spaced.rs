@@ -114,6 +114,10 @@ fn redirect(line: &str) -> Result<([&str; 3], bool), Refusal> {
     match from {
         "/" => return Err(no_name("the front page", "home_url")),
         "/*" => return Err(no_name("all other paths", "unknown_url")),
+        _ if from.contains('?') => {
+            let cause = "a name can't have a query, so the link would redirect the page with any other query too";
+            return Err(Refusal::new(422, "invalid-alias", cause));
+        }
         _ => {}
     }
     let (folder, target) = (from.strip_suffix("/*"), to.strip_suffix("/:splat"));

@@ -47,6 +47,8 @@ pub struct Change {
     pub ignored_names: Vec<String>,
     pub last_changed_at: Option<String>,
     pub last_changed_by: Option<String>,
+    /// Why a new expiry has no effect.
+    pub warning: Option<String>,
 }
 
 impl Answer {

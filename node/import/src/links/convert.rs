@@ -198,14 +198,14 @@ impl Converter {
         let is_label = matches!(field, Field::Title | Field::Tags)
             || matches!(field, Field::Notes | Field::SocialTitle | Field::SocialDescription)
                 && product == Some(Product::Stint);
-        if cell.is_empty()
-            || if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) }
-        {
+        let is_null = if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) };
+        if cell.is_empty() || is_null {
             return Ok(());
         }
         let yes = || flag(cell).ok_or_else(|| unknown(cell, "yes or no", column));
         match field {
             Field::Url => draft.target(cell, product)?,
+            Field::ExpiredUrl => draft.link.set("expired_url", cell),
             Field::IosUrl => draft.device_target("ios", cell),
             Field::AndroidUrl => draft.device_target("android", cell),
             Field::Utm => draft.campaign.push((campaign::parameter(&column.name), cell.to_owned())),

@@ -105,6 +105,9 @@ impl Draft {
         if let Some(url) = self.link.text("url").filter(|_| !self.campaign.is_empty()) {
             let url = campaign::add(url, &self.campaign, &mut self.notes);
             self.link.set("url", url);
+            if let Some(url) = self.link.text("expired_url").filter(|url| url.starts_with("http")) {
+                self.link.set("expired_url", campaign::add(url, &self.campaign, &mut Vec::new()));
+            }
         } else if !self.campaign.is_empty() {
             self.notes.push(Note::CampaignWithoutTarget);
         }

@@ -67,7 +67,7 @@ impl EffectKind {
 
 impl Effect {
     pub(super) fn new(row: &Row, request: &Record, answer: &Answer) -> Self {
-        let Change { changed, was_deleted, kept, ignored_names, .. } = &answer.change;
+        let Change { changed, was_deleted, kept, ignored_names, warning, .. } = &answer.change;
         let lacks_name = row.pointer.is_some() && row.shares_link && answer.problem.is_some();
         let is_new = (answer.status == 201 || answer.code.is_empty()) && !lacks_name;
         let adds_name = row.pointer.as_ref().filter(|_| row.shares_link && (is_new || !changed.is_empty()));
@@ -94,7 +94,13 @@ impl Effect {
             short_url,
             target: request.text("url").filter(|_| kind == EffectKind::New).map(abridged).unwrap_or_default(),
             change: answer.change.clone(),
-            ignored: IGNORED.into_iter().filter(is_ignored).map(|(.., words)| words.to_owned()).chain(names).collect(),
+            ignored: IGNORED
+                .into_iter()
+                .filter(is_ignored)
+                .map(|(.., words)| words.to_owned())
+                .chain(names)
+                .chain(warning.clone())
+                .collect(),
         }
     }
 

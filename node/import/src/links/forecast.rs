@@ -151,7 +151,7 @@ impl Forecast {
         if link.time("valid_from") >= Some(expiry) {
             return Err(("valid_from", Refusal::invalid("the link must start before it expires")));
         }
-        if link.get("restore").is_none() && self.options.now >= Some(expiry) {
+        if link.get("restore").or(link.get("expired_url")).is_none() && self.options.now >= Some(expiry) {
             return Err(("expires_at", Refusal::invalid(format!("{expiry} is in the past; use a time in the future"))));
         }
         Ok(())

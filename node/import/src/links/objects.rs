@@ -23,7 +23,7 @@ use crate::record::Record;
 use crate::refusal::{Refusal, Remedy, quote};
 
 /// Fields of an exported link that only apply to its own deployment.
-const DEPLOYMENT_FIELDS: [&str; 3] = ["short_url", "owner_id", "version"];
+const DEPLOYMENT_FIELDS: [&str; 4] = ["short_url", "owner_id", "version", "warning"];
 /// Fields of an exported link that can only be set when a link is restored.
 const RESTORE_FIELDS: [&str; 7] =
     ["created_at", "visits", "deleted", "drawn_code", "former_codes", "password_hash", "clicks"];

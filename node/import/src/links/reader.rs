@@ -109,7 +109,7 @@ impl Reader {
                     if is_workbook { explain_hyperlink(row) } else { row }
                 }
                 Ok(Content::Malformed { columns, cells, refusal }) => {
-                    table_rows.malformed(&mut objects.converter, number, columns, &cells, refusal)
+                    TableRows::malformed(&mut objects.converter, number, columns, &cells, refusal)
                 }
                 Ok(Content::Object(text, _)) if has_comment_mark(text) && !text.contains("://") => comment(),
                 Ok(Content::Object(text, format)) => objects.read(number, text, format),

@@ -95,7 +95,7 @@ impl TableRows {
         }
         // A header row with `Page.URL` passes for a link to that host.
         let may_be_header = || mapping.has_chosen_target() && row.text("url").is_some_and(|url| !url.contains('/'));
-        if !self.has_link && (!is_link || may_be_header()) {
+        if !is_link || (!self.has_link && may_be_header()) {
             converter.survey.collect_headings(line, mapping, cells);
         }
         self.has_link |= is_link;
@@ -104,16 +104,13 @@ impl TableRows {
 
     /// The result for a row that has too many cells, or a quote that is never closed.
     pub(super) fn malformed(
-        &self,
         converter: &mut Converter,
         line: u64,
         mapping: &Mapping,
         cells: &[Cow<'_, str>],
         refusal: Refusal,
     ) -> Row {
-        if !self.has_link {
-            converter.survey.collect_headings(line, mapping, cells);
-        }
+        converter.survey.collect_headings(line, mapping, cells);
         if may_be_comment(mapping, cells) { comment() } else { Row::new(Err(refusal)) }
     }
 

@@ -1,6 +1,7 @@
 //! Decides what each column contains, from the names that people and other shorteners give it.
 
 use super::products::Product;
+use crate::field::labels::HEADINGS;
 use crate::field::{Field, NAMES, chosen_among, is_among, plain};
 use crate::formats::header::column_names;
 use crate::formats::settings::Recognised;
@@ -57,6 +58,15 @@ impl Assignment {
             self.order.push(at);
         }
         free.is_some()
+    }
+
+    /// Assigns the headings that are labels of Stint's own pages.
+    fn give_labels(&mut self) {
+        for (field, label) in HEADINGS.iter() {
+            if !(field.has_one_column() && self.has(*field)) {
+                self.give(label, *field);
+            }
+        }
     }
 
     fn has(&self, field: Field) -> bool {
@@ -138,6 +148,7 @@ impl Mapping {
                 has_one = has_one || found.give(name, field);
             }
         }
+        found.give_labels();
         found.complete(product);
         let implied = product.map(|product| product.implied(|name| found.has_column(name))).unwrap_or_default();
         let may_have_folder = product.is_some_and(|product| product.may_have_folder(|name| found.has_column(name)));

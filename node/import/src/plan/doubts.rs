@@ -1,6 +1,7 @@
 //! Checks whether an ignored column holds names, targets or protection (such as an expiry) under an unknown heading.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use stint_model::domain::alias::is_well_formed;
 use stint_model::domain::hosts::is_shortener;
@@ -8,7 +9,7 @@ use stint_model::domain::timestamp::UnixMs;
 
 use super::cells::{DELETED, STOPPED, Unclear, WORKING, count, flag, is_any, is_placeholder};
 use super::columns::Names;
-use super::dates::{Dates, is_never};
+use super::dates::{DateOrder, Dates, is_never};
 use super::headings::{Sign, protection};
 use crate::address::{decode, host_and_path};
 use crate::field::{Field, has_part, is_among, plain};
@@ -22,7 +23,7 @@ const OTHER: &str = "campaign category topic owner author creator createdby user
 /// Substrings of headings whose columns are unlikely to hold names of links.
 const UNLIKELY: &str = "note comment descr campaign categor owner author user customer utm qr zip postal country \
                         language status promo coupon product sku image thumb icon refer uuid domain folder group byid \
-                        expiredurl contact channel medium team";
+                        contact channel medium team";
 /// Substrings of headings whose columns probably hold names of links.
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
 /// Whole headings under which plain words in lower case, such as `rota`, are names.
@@ -31,12 +32,29 @@ const VAGUE: &str = "name linkname from page old go go/ golink golinks go/link g
                      permalink redirect mnemonic";
 /// The longest random text that counts as a code, unless the heading matches `NAMING`. Longer texts are database IDs.
 const LONGEST_CODE: usize = 23;
+/// The longest text that is tried as a date in a column with an unknown heading.
+const LONGEST_DATE: usize = 48;
 
 /// Tells past dates from future ones.
 #[derive(Debug)]
 pub(crate) struct Today {
     pub(crate) dates: Dates,
     pub(crate) now: Option<UnixMs>,
+}
+
+impl Today {
+    /// Whether the cell is a date after tomorrow, whichever comes first in it, the day or the month. A time of today can
+    /// seem to be in the future because of its zone, and a bare number is more likely an ID than a Unix time.
+    fn is_before(&self, cell: &str) -> bool {
+        let is_short_date = cell.len() <= LONGEST_DATE && cell.contains(char::is_numeric) && !cell.contains("://");
+        let is_future = |order, now: UnixMs| {
+            let moment = Dates::new(Some(order), None).read(cell).ok().and_then(|it| it.text.parse::<UnixMs>().ok());
+            moment > Some(now.plus(Duration::from_hours(24)))
+        };
+        self.now
+            .filter(|_| is_short_date && cell.parse::<f64>().is_err())
+            .is_some_and(|now| is_future(DateOrder::DayFirst, now) || is_future(DateOrder::MonthFirst, now))
+    }
 }
 
 /// The evidence so far that ignoring a column would lose names, targets or protection.
@@ -46,6 +64,8 @@ pub(crate) struct Doubt {
     sign: Option<Sign>,
     /// The first row whose link would lose an access restriction, such as a password or an expiry.
     protected: Option<u64>,
+    /// The first date in the future, and its row. Whatever the heading, it may be a link's start or end.
+    future: Option<(u64, String)>,
     /// The first name that would be lost, and its row.
     first: Option<(u64, String)>,
     /// The distinct cells that could be names of links.
@@ -144,6 +164,7 @@ impl Doubt {
             kind,
             sign,
             protected: None,
+            future: None,
             first: None,
             names,
             cells: 0,
@@ -180,6 +201,9 @@ impl Doubt {
             self.protected = Some(line);
         }
         if let Some(statuses) = &mut self.statuses {
+            if self.future.is_none() && today.is_before(cell) {
+                self.future = Some((line, cell.to_owned()));
+            }
             let stops = is_any(cell, &STOPPED) || is_any(cell, &DELETED);
             statuses.surplus += if stops || is_any(cell, &WORKING) { 1 } else { -1 };
             if stops {
@@ -263,6 +287,8 @@ impl Doubt {
             )
         } else if let Some((line, (_, fields))) = self.protected.zip(protection(heading)) {
             (line, "it seems to protect the link, which would be open to all".to_owned(), fields)
+        } else if let Some((line, cell)) = &self.future {
+            (*line, format!("{} is in the future, so the link may begin or end then", quote(cell)), &[])
         } else if let Some(Statuses { surplus: 0.., stopping: Some((line, cell)) }) = &self.statuses {
             (
                 *line,

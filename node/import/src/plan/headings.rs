@@ -74,7 +74,7 @@ pub(crate) fn any_protection(heading: &str) -> Option<(Sign, &'static [Field])> 
 pub(crate) fn protection(heading: &str) -> Option<(Sign, &'static [Field])> {
     let (words, heading) = (words(heading), plain(heading));
     // Columns such as `banned_by_id` and `expired_url` don't restrict a link themselves.
-    if heading.ends_with("byid") || heading == "expiredurl" {
+    if heading.ends_with("byid") || Field::named(&heading) == Some(Field::ExpiredUrl) {
         return None;
     }
     if is_among(&heading, OPENING) {

@@ -1,8 +1,9 @@
-//! Finds headings of protection, such as `Password`, in the rows above a table's first link.
+//! Finds headings of protection, such as `Password`, in the rows of a table that are no links.
 //!
 //! Which row is the header can be a guess. If a title or a note is taken for it, the real header row is skipped or
 //! refused, its column `Password` isn't imported, and the links would be open to all. No guess is right for every file.
-//! So all these rows are checked, whichever of them is the header, and a wrong guess only costs the user a question.
+//! And a file can have several sections, each with its own header. So every row that is no link is checked, and a wrong
+//! guess only costs the user a question.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -16,6 +17,8 @@ use crate::refusal::{Refusal, Remedy, quote};
 
 /// The most words of a heading that stands alone at the beginning of its row. A longer text there is a title.
 const MAX_LONE_WORDS: usize = 2;
+/// The most words of a heading that gives an imported column another meaning.
+const MAX_LATER_WORDS: usize = 3;
 /// How many columns are asked about at once.
 const MAX_QUESTIONS: usize = 50;
 /// What may separate the headings in a comment, apart from spaces.
@@ -23,7 +26,10 @@ const SEPARATORS: [char; 4] = ['\t', ',', ';', '|'];
 
 /// The headings so far, by the index of their column. A column has at most one for each [`Sign`].
 #[derive(Debug, Default)]
-pub(super) struct StrayHeadings(BTreeMap<usize, Vec<Heading>>);
+pub(super) struct StrayHeadings {
+    by_column: BTreeMap<usize, Vec<Heading>>,
+    is_below_link: bool,
+}
 
 #[derive(Debug)]
 struct Heading {
@@ -36,7 +42,7 @@ struct Heading {
 }
 
 impl StrayHeadings {
-    /// Collects the headings of a row above the first link.
+    /// Collects the headings of a row that is no link.
     pub(super) fn collect(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>]) {
         let Some((first, others)) = cells.split_first() else { return };
         let is_lone = others.iter().all(|cell| cell.trim().is_empty());
@@ -54,12 +60,22 @@ impl StrayHeadings {
         let may_be_misread = mapping.has_chosen_target() && !is_lone;
         for (at, (column, cell)) in mapping.columns.iter().zip(cells).enumerate() {
             let text = cell.as_ref().trim();
-            let is_lost = column.field == Field::Ignore || may_be_misread && column.field.is_text();
-            if is_lost
-                && !text.is_empty()
-                && let Some((sign, fields)) = any_protection(text)
-            {
-                let headings = self.0.entry(at).or_default();
+            let Some((sign, fields)) = Some(text).filter(|text| !text.is_empty()).and_then(any_protection) else {
+                continue;
+            };
+            // A new section can give a column another meaning. But a longer text is rather the note of a refused link.
+            let may_change = self.is_below_link && !is_lone && words(text).len() <= MAX_LATER_WORDS;
+            let is_lost = match column.field {
+                Field::Ignore => true,
+                // Their cells look like such headings, and a row with any other value is refused.
+                Field::Url | Field::Password | Field::Status | Field::Disabled | Field::Enabled | Field::Deleted => {
+                    false
+                }
+                field if field.is_name() || fields.contains(&field) => false,
+                field => may_change || may_be_misread && field.is_text(),
+            };
+            if is_lost {
+                let headings = self.by_column.entry(at).or_default();
                 if headings.iter().all(|known| known.sign != sign) {
                     headings.push(Heading { line, quoted: quote(text), sign, fields, is_used: false });
                 }
@@ -69,7 +85,8 @@ impl StrayHeadings {
 
     /// Checks which of the headings a link's row has a value for.
     pub(super) fn examine(&mut self, cells: &[Cow<'_, str>], today: &Today) {
-        for (at, headings) in self.0.range_mut(..cells.len()) {
+        self.is_below_link = true;
+        for (at, headings) in self.by_column.range_mut(..cells.len()) {
             let cell = cells[*at].trim();
             if cell.is_empty() || is_placeholder(cell) {
                 continue;
@@ -82,7 +99,7 @@ impl StrayHeadings {
 
     /// Whether the column with this index may have passwords.
     pub(super) fn is_secret(&self, at: usize) -> bool {
-        self.0.get(&at).into_iter().flatten().any(|heading| heading.fields.contains(&Field::Password))
+        self.by_column.get(&at).into_iter().flatten().any(|heading| heading.fields.contains(&Field::Password))
     }
 
     /// The questions for the user, each with the index of its column and the row of its heading. They name a column by
@@ -95,7 +112,8 @@ impl StrayHeadings {
                 format!("{quoted} seems to be its heading, and without this column the links would be open to all");
             Some((*at, *line, Refusal::invalid(cause).in_column(&number).with(Remedy::Column(number, fields))))
         };
-        let open = self.0.iter().filter(|(at, _)| mapping.columns.get(**at).is_some_and(|column| !column.is_chosen));
+        let open =
+            self.by_column.iter().filter(|(at, _)| mapping.columns.get(**at).is_some_and(|column| !column.is_chosen));
         open.filter_map(ask).take(MAX_QUESTIONS).collect()
     }
 }

@@ -155,7 +155,7 @@ impl Survey {
         first.chain(of_strays).chain(others.filter_map(|((name, _), seen)| verdict(name, seen))).collect()
     }
 
-    /// Looks for headings of protection in a row above a table's first link.
+    /// Looks for headings of protection in a row that is no link.
     pub(crate) fn collect_headings(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>]) {
         self.stray_headings.collect(line, mapping, cells);
     }

@@ -170,8 +170,16 @@ impl FieldChange {
 /// All fields except the password.
 fn values(content: &LinkContent) -> Vec<(&'static str, Value)> {
     let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = content;
-    let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules, redirect_status, social } =
-        &**options;
+    let RedirectOptions {
+        valid_from,
+        password_hash: _,
+        forward_query,
+        forward_path,
+        rules,
+        redirect_status,
+        social,
+        expired_url,
+    } = &**options;
     let [social_title, social_description, social_image] = social.texts();
     let time = |moment: Option<UnixMs>| json!(moment.map(|moment| moment.to_string()));
     let rule = |Rule { url, devices, languages, countries, from, until }: &Rule| {
@@ -187,6 +195,7 @@ fn values(content: &LinkContent) -> Vec<(&'static str, Value)> {
         ("notes", json!(notes.as_ref().map(Notes::as_str))),
         ("tags", tags.iter().collect()),
         ("expires_at", time(*expires_at)),
+        ("expired_url", json!(expired_url)),
         ("max_visits", json!(limit.map(|limit| limit.max))),
         ("valid_from", time(*valid_from)),
         ("disabled", json!(disabled)),

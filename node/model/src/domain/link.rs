@@ -9,7 +9,7 @@ use super::access::OwnerId;
 use super::alias::Alias;
 use super::disabled::Disabled;
 use super::label::{Notes, Tags, Title};
-use super::redirect::{RedirectOptions, Rule};
+use super::redirect::{CatchAll, RedirectOptions, Rule};
 use super::short_domain::{DomainId, Place};
 use super::social::SocialPreview;
 use super::sparse::{Fields, Sparse};
@@ -150,6 +150,16 @@ impl Link {
         }
     }
 
+    /// Where all visitors go at the time `now`, if the link has expired, or this copy shows that it is used up.
+    pub fn target_after_end(&self, now: UnixMs) -> Option<&TargetUrl> {
+        let has_ended = match self.state_at(now) {
+            LinkState::Expired(_) => true,
+            LinkState::Limited(_) => self.content_or_blank().limit.is_some_and(|limit| limit.visits >= limit.max),
+            _ => false,
+        };
+        self.options().expired_url.as_ref().filter(|_| has_ended)
+    }
+
     /// The link's options. A deleted link has none.
     pub fn options(&self) -> &RedirectOptions {
         self.content.as_ref().map_or(RedirectOptions::EMPTY, |content| &content.options)
@@ -193,6 +203,7 @@ impl Link {
             rules,
             redirect_status: _,
             social,
+            expired_url,
         } = &**options;
         let rules = rules.iter().map(|Rule { url, devices, languages, countries, from: _, until: _ }| {
             url.as_str().len() + PART * (5 + devices.len() + languages.len() + countries.len())
@@ -201,6 +212,7 @@ impl Link {
         let labels = title.iter().map(Title::as_str).chain(notes.iter().map(Notes::as_str)).chain(tags.iter());
         let texts = names
             .chain([url.as_str()])
+            .chain(expired_url.iter().map(TargetUrl::as_str))
             .chain(labels)
             .chain(social.texts().into_iter().flatten())
             .map(|text| PART + text.len());
@@ -263,9 +275,22 @@ impl LinkContent {
         }
     }
 
-    /// The link's main target, followed by the target of each rule.
+    /// The link's main target, followed by the target of each rule, and the one for after its end.
     pub fn targets(&self) -> impl Iterator<Item = &TargetUrl> {
-        std::iter::once(&self.url).chain(self.options.rules.iter().map(|rule| &rule.url))
+        let rules = self.options.rules.iter().map(|rule| &rule.url);
+        std::iter::once(&self.url).chain(rules).chain(&self.options.expired_url)
+    }
+
+    /// What to tell somebody who has just moved or removed the expiry, if a rule takes all visitors before it anyway.
+    pub fn warning_on_expiry(&self) -> Option<String> {
+        let last_moment = UnixMs::new(self.expires_at.unwrap_or(UnixMs::MAX).get() - 1).ok()?;
+        let CatchAll { index, since, .. } = self.options.catch_all(last_moment)?;
+        let since = since.map(|since| format!(" from {since} on")).unwrap_or_default();
+        Some(format!(
+            "rule {} sends everybody to another target{since}, whenever the link expires; to keep the link's own target \
+             until then, remove that rule",
+            index + 1
+        ))
     }
 }
 
@@ -293,6 +318,7 @@ impl LinkContent {
                 description: "Until Sunday".parse().ok(),
                 image: "https://example.com/sale.png".parse().ok(),
             },
+            expired_url: "https://example.com/over".parse().ok(),
         };
         Self {
             url: "https://example.com/été?a=1#b".parse().expect("it is valid"),

@@ -10,7 +10,7 @@ pub enum FieldKind {
     Label,
     /// Keeps some visitors from the target.
     Protection,
-    /// Passes a part of the visitor's URL on to the target.
+    /// Changes the address that visitors get, but keeps nobody from the target.
     Forwarding,
     /// Changes how browsers and chats treat the link, but not where it leads.
     Presentation,
@@ -52,6 +52,7 @@ link_fields! {
     Tags: "tags", Label;
     ValidFrom: "valid_from", Protection;
     ExpiresAt: "expires_at", Protection;
+    ExpiredUrl: "expired_url", Forwarding;
     MaxVisits: "max_visits", Protection;
     Password: "password", Protection;
     Disabled: "disabled", Protection;

@@ -38,6 +38,9 @@ pub struct RedirectOptions {
     /// What preview crawlers get instead of the redirect.
     #[serde(skip_serializing_if = "SocialPreview::is_empty")]
     pub social: SocialPreview,
+    /// Where visitors go once the link has expired or is used up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expired_url: Option<TargetUrl>,
 }
 
 /// Another target for visitors who meet all conditions. An empty list is no condition.
@@ -80,6 +83,7 @@ impl Fields for RedirectOptions {
         rules: Vec::new(),
         redirect_status: None,
         social: SocialPreview::NONE,
+        expired_url: None,
     };
 }
 

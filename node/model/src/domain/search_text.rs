@@ -21,14 +21,17 @@ const WORD_END: usize = 256;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Words(Vec<String>);
 
-/// The text of a link with this code: a line each for its code, target, names, title, notes and tags, between line
-/// breaks. The target is there as it is stored, and also in readable form if that differs. `None` if it was deleted.
+/// The text of a link with this code: a line each for its code, target, `expired_url`, names, title, notes and
+/// tags, between line breaks. A URL is there as it is stored, and also in readable form if that differs.
+/// `None` if it was deleted.
 pub fn search_text(link: &Link, code: &str) -> Option<String> {
     let Link { key: _, alias, owner: _, version: _, created_at: _, content, naming, place: _ } = link;
-    let LinkContent { url, expires_at: _, limit: _, title, notes, tags, disabled: _, options: _ } = content.as_ref()?;
-    let url = url.as_str();
-    let url = url.get(..SEARCHED_BYTES).unwrap_or(url);
-    let mut fields = vec![code.to_lowercase(), url.to_lowercase(), normalize(readable(url))];
+    let LinkContent { url, expires_at: _, limit: _, title, notes, tags, disabled: _, options } = content.as_ref()?;
+    let mut fields = vec![code.to_lowercase()];
+    for url in [url].into_iter().chain(&options.expired_url) {
+        let url = url.as_str().get(..SEARCHED_BYTES).unwrap_or(url.as_str());
+        fields.extend([url.to_lowercase(), normalize(readable(url))]);
+    }
     fields.extend(alias.iter().chain(&naming.former_codes).map(Alias::as_str).map(str::to_lowercase));
     fields.extend(title.as_ref().map(Title::as_str).map(str::to_lowercase).map(normalize));
     fields.extend(notes.as_ref().map(Notes::as_str).map(str::to_lowercase).map(normalize));

@@ -110,7 +110,7 @@ impl PreviewPage {
 
     /// The fields that a column can become, with their labels.
     fn fields() -> impl Iterator<Item = (Field, &'static str)> {
-        Field::all().map(|field| (field, label(field)))
+        Field::all().map(|field| (field, field.label()))
     }
 }
 
@@ -213,7 +213,7 @@ fn names(link: &Record) -> Vec<String> {
 
 impl Column {
     fn label(&self) -> &'static str {
-        label(self.field)
+        self.field.label()
     }
 }
 
@@ -229,43 +229,4 @@ pub(super) fn count(count: u64, thing: &str) -> String {
 /// The words with a capital letter at their beginning.
 pub(super) fn heading(words: &str) -> String {
     sentence(words).trim_end_matches('.').to_owned()
-}
-
-const fn label(field: Field) -> &'static str {
-    match field {
-        Field::Url => "Target",
-        Field::Alias => "Name",
-        Field::ShortUrl => "Name, from a short link",
-        Field::FormerCodes => "Further names",
-        Field::DrawnCode => "Generated code",
-        Field::SecretKey => "Secret after the name",
-        Field::Domain => "Short domain",
-        Field::Title => "Title",
-        Field::Notes => "Notes",
-        Field::Tags => "Tags",
-        Field::CreatedAt => "Creation date",
-        Field::Clicks => "Clicks",
-        Field::ValidFrom => "Works from",
-        Field::ExpiresAt => "Works until",
-        Field::MaxVisits => "Visit limit",
-        Field::Visits => "Visits used",
-        Field::Password => "Password",
-        Field::Disabled => "Whether it is disabled",
-        Field::Enabled => "Whether it is enabled",
-        Field::Deleted => "Whether it was deleted",
-        Field::Status => "Status",
-        Field::ForwardQuery => "Pass on the query",
-        Field::ForwardPath => "Pass on a longer path",
-        Field::Rules => "Rules",
-        Field::AliasLength => "Length of a random name",
-        Field::RedirectStatus => "Redirect type",
-        Field::SocialTitle => "Preview title",
-        Field::SocialDescription => "Preview description",
-        Field::SocialImage => "Preview image",
-        Field::IosUrl => "Target for iPhones",
-        Field::AndroidUrl => "Target for Android",
-        Field::Utm => "Campaign (UTM)",
-        Field::HasOptions => "Whether it has options",
-        Field::Ignore => "Not imported",
-    }
 }

@@ -27,12 +27,11 @@ use url::form_urlencoded::Serializer;
 
 use super::{Head, find_live, go};
 use crate::bin;
-use crate::changes::{Event, events_after, events_of_offer, label};
-use crate::link_form::{Editor, LinkForm, has_address};
+use crate::changes::{Event, events_after, label};
+use crate::link_form::{Editor, LinkForm};
 use crate::qr::Look;
 
 const SAVED: &str = "/settings#done";
-const SAVED_WITH_ROW_AS_END: &str = "/settings?row_is_end=true#done";
 
 #[derive(Template)]
 #[template(path = "link_settings.html")]
@@ -41,12 +40,8 @@ struct SettingsPage {
     head: Head,
     editor: Editor,
     conflict: Option<Conflict>,
-    /// "Works until" in words, if the last save has moved the first row there.
-    end_from_row: Option<String>,
     version: i64,
     history: LinkHistory,
-    /// Whether the link has an address in "Afterwards, send visitors to".
-    is_offer: bool,
     /// Whether the user may set the default colour of the team's QR codes.
     may_choose_color: bool,
     /// The name of the link's team. Only operators see it, and can hand the link to one of `other_teams`.
@@ -63,8 +58,6 @@ struct Conflict {
     has_edits: bool,
     /// The labels of the fields that both the user and somebody else have changed.
     contested: String,
-    /// Whether the user's "Works until" and address for afterwards both replace the new ones.
-    replaces_ending: bool,
 }
 
 /// The query, which tells what has happened just before.
@@ -72,9 +65,6 @@ struct Conflict {
 pub(super) struct Outcome {
     /// An action was refused, because the link has changed since the user saw this version.
     seen: Option<i64>,
-    /// A save has made the first row the link's end.
-    #[serde(default)]
-    row_is_end: bool,
 }
 
 #[derive(Deserialize)]
@@ -96,16 +86,13 @@ pub(super) async fn show(
     zone: Zone,
     Name(code): Name,
     Query(look): Query<Look>,
-    Query(Outcome { seen, row_is_end }): Query<Outcome>,
+    Query(Outcome { seen }): Query<Outcome>,
 ) -> Result<Response, Problem> {
     let Some(link) = find_live(&api, &session, &code).await? else {
         return bin::deleted(&api, &session, &code, false).await;
     };
     let mut shown = Visit { api: &api, session: &session, zone }.page(&link, None, &look).await?;
     shown.conflict = seen.filter(|seen| *seen < link.version).map(|seen| shown.conflict_since(seen));
-    if row_is_end {
-        shown.end_from_row = shown.editor.end_of_offer();
-    }
     Ok(page(StatusCode::OK, &shown))
 }
 
@@ -114,17 +101,16 @@ pub(super) async fn show(
 pub(super) async fn save(
     State(api): State<Arc<Api>>,
     Name(code): Name,
-    CheckedForm { session, mut form }: CheckedForm<LinkForm>,
+    CheckedForm { session, form }: CheckedForm<LinkForm>,
 ) -> Result<Response, Problem> {
     let writer = session.permit()?;
     let Some(link) = find_live(&api, &session, &code).await? else {
         return bin::deleted(&api, &session, &code, true).await;
     };
-    // Forms from earlier releases send no zone, and mean UTC. `LinkForm::change` refuses times in an unknown zone.
+    // `LinkForm::change` refuses times in an unknown zone.
     let utc = Zone(TimeZone::UTC);
     let visit = Visit { api: &api, session: &session, zone: utc.unless(&form.zone).unwrap_or(utc) };
-    let current = form.counterpart(api.code(&link), &link, &visit.zone);
-    form.complete(&current);
+    let current = LinkForm::of(api.code(&link), &link, &visit.zone);
     if visit.is_stale(&link, &form, &current).await? {
         return visit.refuse_stale(&link, form).await;
     }
@@ -139,7 +125,6 @@ pub(super) async fn save(
         Err(problem) => Err(problem),
     };
     match changed {
-        Ok(link) if form.has_made_row_the_end(&link) => Ok(go(&api, &link, SAVED_WITH_ROW_AS_END)),
         Ok(link) => Ok(go(&api, &link, SAVED)),
         Err(problem) if problem.kind() == ProblemKind::LinkChanged => {
             visit.refuse_stale(&find(&api, &code, &session.permit()?).await?, form).await
@@ -232,10 +217,8 @@ impl Visit<'_> {
             editor: Editor { is_new: false, is_unsaved, has_password: head.has_password, ..editor },
             head,
             conflict: None,
-            end_from_row: None,
             version: link.version,
             history: api.links.history(&api.path_name(link), &session.permit()?).await?,
-            is_offer: has_address(link),
             team,
             other_teams,
             chosen_team: String::new(),
@@ -245,7 +228,7 @@ impl Visit<'_> {
     /// Handles an edit conflict: shows what has changed since the form was opened, and a form that merges both edits.
     async fn refuse_stale(&self, link: &Link, form: LinkForm) -> Result<Response, Problem> {
         let seen = form.version.unwrap_or(link.version - 1);
-        let current = form.counterpart(self.api.code(link), link, &self.zone);
+        let current = LinkForm::of(self.api.code(link), link, &self.zone);
         let (mut form, contested) = form.rebase(current.clone());
         // The form shows a saved target without its UTM parameters. Do the same for a pasted copy, to compare them.
         if form.url.trim() == link.content_or_blank().url.as_str() {
@@ -255,34 +238,23 @@ impl Visit<'_> {
         if matches!(self.change(link, &form, &current), Ok(None)) {
             return Ok(go(self.api, link, SAVED));
         }
-        let replaces_ending = (!form.address().is_empty() || !current.address().is_empty())
-            && contested.iter().any(|field| ["expires_at", "afterwards"].contains(field));
         let shown = self.page(link, Some(form), &Look::default()).await?;
         let contested = contested.into_iter().map(|field| format!("“{}”", label(field))).collect::<Vec<_>>().join(", ");
-        let conflict = Some(Conflict { has_edits: true, contested, replaces_ending, ..shown.conflict_since(seen) });
+        let conflict = Some(Conflict { has_edits: true, contested, ..shown.conflict_since(seen) });
         Ok(page(StatusCode::CONFLICT, &SettingsPage { conflict, ..shown }))
     }
 }
 
 impl SettingsPage {
-    /// What happened after this version, in the words of the form.
-    fn events_since(&self, version: i64) -> Vec<Event> {
-        if self.is_offer {
-            events_of_offer(version, &self.history, &self.editor.zone)
-        } else {
-            events_after(version, &self.history)
-        }
-    }
-
     fn conflict_since(&self, version: i64) -> Conflict {
-        let events = self.events_since(version);
-        Conflict { events, has_edits: false, contested: String::new(), replaces_ending: false }
+        let events = events_after(version, &self.history);
+        Conflict { events, has_edits: false, contested: String::new() }
     }
 
     /// The history, unless it says only when the link was created, which the page shows anyway.
     fn events(&self) -> Vec<Event> {
         let is_plain = matches!(&self.history.entries[..], [created] if created.by.is_none());
-        if is_plain { Vec::new() } else { self.events_since(0) }
+        if is_plain { Vec::new() } else { events_after(0, &self.history) }
     }
 
     fn is_chosen(&self, team: &str) -> bool {

@@ -11,7 +11,6 @@ use stint_model::domain::permit::Whose;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::rules::{Row, input_of_row};
-use super::times::in_words;
 use super::{LinkForm, given, wrong};
 use crate::domain_choice::Choice;
 
@@ -80,7 +79,7 @@ impl Editor {
                 "this time has passed; choose a later one. Or enter below where visitors go afterwards".into()
             }
             "rules" => {
-                format!("a link can have {MAX_RULES} other targets, including the one for afterwards; empty one")
+                format!("a link can have {MAX_RULES} other targets; empty one")
             }
             "social" => "this link was made without signing in; duplicate it to give it a preview".into(),
             _ => problem.detail().to_owned(),
@@ -108,14 +107,12 @@ impl Editor {
     }
 
     /// The help for "Afterwards, send visitors to".
-    pub(crate) fn help_for_afterwards(&self) -> String {
-        let applies = match (self.is_protected(), !self.form.max_visits.trim().is_empty()) {
-            (true, true) => " The password and the visit limit apply afterwards too.",
-            (true, false) => " The password applies afterwards too.",
-            (false, true) => " The visit limit applies afterwards too.",
-            (false, false) => "",
-        };
-        format!("If this is empty, the link expires after “Works until”.{applies}")
+    pub(crate) const fn help_for_afterwards(&self) -> &'static str {
+        if self.is_protected() {
+            "Once the link has expired or is used up. This address needs no password, unlike the other targets."
+        } else {
+            "Once the link has expired or is used up. If this is empty, a page says so."
+        }
     }
 
     /// Whether the link has a password after it is saved.
@@ -153,21 +150,13 @@ impl Editor {
         if self.needs_password() && given(&self.form.password).is_none() {
             return Err(wrong("password", "the original has a password, so enter one for its duplicate"));
         }
-        // A copied expiry that has passed is refused like any other. With an address, the date is the start of a rule,
-        // which may be in the past, so nobody would ever reach the duplicate's target.
-        let ending = self.form.ending();
-        let has_copied_end = !self.form.original_url.is_empty() && ending.moment(&self.zone)? == ending.exact;
-        if has_copied_end && !ending.address.is_empty() && ending.exact.is_some_and(|end| end <= now) {
-            let advice = "this time has passed; choose a later one, or empty it and “Afterwards, send visitors to”";
+        // With an address, the API accepts an expiry that has passed. But nobody would ever reach a duplicate's target.
+        let end = self.form.end(&self.zone)?.filter(|end| self.form.expires_exact.parse().ok() == Some(*end));
+        if !self.form.address().is_empty() && end.is_some_and(|copied| copied <= now) {
+            let advice = "this time has passed; choose a later one, or empty it";
             return Err(wrong("expires_at", advice));
         }
         self.form.creation(&self.zone)
-    }
-
-    /// "Works until" in words, if the form has an address for afterwards.
-    pub(crate) fn end_of_offer(&self) -> Option<String> {
-        let form = &self.form;
-        if form.address().is_empty() { None } else { Some(in_words(&form.expires_at, &form.expires_time)) }
     }
 
     /// For a duplicate: names the copied options that keep visitors from its new target.
@@ -175,8 +164,7 @@ impl Editor {
         let form = &self.form;
         let options = [
             ("the start", !form.valid_from.is_empty()),
-            ("the expiry", !form.expires_at.is_empty() && form.address().is_empty()),
-            ("the end", !form.expires_at.is_empty() && !form.address().is_empty()),
+            ("the expiry", !form.expires_at.is_empty()),
             ("the address for afterwards", !form.address().is_empty()),
             ("the visit limit", !form.max_visits.is_empty()),
             ("the preview in chats", self.shows_social()),

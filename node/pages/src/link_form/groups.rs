@@ -34,7 +34,7 @@ impl Editor {
         let until = if start.is_empty() { "Until " } else { "until " };
         let end = phrase(until, &in_words(&self.form.expires_at, &self.form.expires_time));
         let address = phrase(if end.is_empty() { "Afterwards: " } else { "then " }, short(self.form.address()));
-        self.group(&["valid_from", "expires_at", "afterwards", "zone"], &[&start, &end, &address])
+        self.group(&["valid_from", "expires_at", "expired_url", "zone"], &[&start, &end, &address])
     }
 
     pub(crate) fn access(&self) -> Group {

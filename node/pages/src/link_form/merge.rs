@@ -1,12 +1,8 @@
-//! Combines a submitted form with the link's current values, if the form is outdated or from an earlier release.
+//! Combines a submitted form with the link's current values, if the form is outdated.
 
 use sha2::{Digest as _, Sha256};
 
 use super::LinkForm;
-
-/// The field of which "Works until", "End time" and "Afterwards, send visitors to" are parts. One person's date with
-/// another's address could end an offer in a way that neither of them has chosen.
-const ENDING: &str = "expires_at";
 
 /// The hash of an input's value, after the name of its field.
 type Hashed = (&'static str, String);
@@ -17,72 +13,33 @@ impl LinkForm {
         self.shown = self.hashes().into_iter().map(|(_, hash)| hash).collect::<Vec<_>>().join(".");
     }
 
-    /// Copies from `current` the fields that a form of an earlier release doesn't send, so that saving keeps them.
-    pub(crate) fn complete(&mut self, current: &Self) {
-        if self.zone.is_empty() && self.valid_from == current.valid_from {
-            self.valid_time.clone_from(&current.valid_time);
-        }
-        if self.zone.is_empty() && self.expires_at == current.expires_at {
-            self.expires_time.clone_from(&current.expires_time);
-        }
-        if self.expires_exact.is_empty() {
-            self.expires_exact.clone_from(&current.expires_exact);
-        }
-        if self.notes.is_empty() {
-            self.notes.clone_from(&current.notes);
-        }
-        if self.redirect_status.is_empty() {
-            for ((_, own), (_, current)) in self.response_values().into_iter().zip(current.clone().response_values()) {
-                own.clone_from(current);
-            }
-        }
-        if self.rule_url.is_empty() {
-            self.set_rows(current.rows());
-            self.rules_as_typed.clone_from(&current.rules_as_typed);
-        }
-    }
-
     /// A three-way merge: applies the user's edits to `newer`, the form for the link's current version. Also returns
     /// the conflicting fields, where the user's value replaces somebody else's change.
     pub(crate) fn rebase(mut self, mut newer: Self) -> (Self, Vec<&'static str>) {
         let typed = self.hashes();
         let current = newer.hashes();
-        // An input that the form's release lacked counts as shown empty.
         let mut hashes = self.shown.split('.').map(str::to_owned);
         let shown: Vec<Hashed> =
             typed.iter().map(|(field, _)| (*field, hashes.next().unwrap_or_else(|| hash("")))).collect();
         let is_edited = |field: &str| differ(field, &typed, &shown) && differ(field, &typed, &current);
 
-        // The hashes of `ENDING` are those of the day, the time and then the address.
-        let address = typed.iter().rposition(|(field, _)| *field == ENDING).unwrap_or_default();
-        let has_edited_date = differ(ENDING, &typed[..address], &shown);
-        let has_edited_address = typed[address] != shown[address];
-
         let mut contested = Vec::new();
         for (field, _) in typed.iter().filter(|(field, _)| is_edited(field) && differ(field, &current, &shown)) {
-            let names = match *field {
-                ENDING if has_edited_address && has_edited_date => vec![ENDING, "afterwards"],
-                ENDING if has_edited_address => vec!["afterwards"],
-                "rules_as_typed" => vec!["rules"],
-                field if field.starts_with("utm_") => vec!["Campaign"],
-                field => vec![field],
+            let name = match *field {
+                "rules_as_typed" => "rules",
+                field if field.starts_with("utm_") => "Campaign",
+                field => field,
             };
-            if !contested.contains(&names[0]) {
-                contested.extend(names);
+            if !contested.contains(&name) {
+                contested.push(name);
             }
         }
 
-        if is_edited(ENDING) {
-            newer.set_ending(self.ending());
-        }
         if is_edited("rules") {
             newer.set_rows(self.rows());
         }
         if is_edited("notes") {
             newer.notes.clone_from(&self.notes);
-        }
-        if is_edited("rules_as_typed") {
-            newer.rules_as_typed.clone_from(&self.rules_as_typed);
         }
         let take_if_edited = |((field, own), (_, other)): ((&str, &mut String), (&str, &mut String))| {
             if is_edited(field) {
@@ -90,19 +47,15 @@ impl LinkForm {
             }
         };
         self.values().into_iter().zip(newer.values()).for_each(take_if_edited);
-        self.response_values().into_iter().zip(newer.response_values()).for_each(take_if_edited);
         let Self { other_names, password, password_again, remove_password, .. } = self;
         (Self { other_names, password, password_again, remove_password, ..newer }, contested)
     }
 
-    /// The hashes in the order of `shown`. Add new inputs at the end, so that those of earlier releases keep their places.
+    /// The hashes in the order of `shown`.
     fn hashes(&mut self) -> Vec<Hashed> {
         let mut hashes: Vec<Hashed> = self.values().into_iter().map(|(field, value)| (field, hash(value))).collect();
         hashes.push(("rules", hash(&format!("{:?}", self.filled_rows()))));
         hashes.push(("notes", hash(&self.typed_notes())));
-        hashes.push(("rules_as_typed", hash(&self.rules_as_typed)));
-        hashes.extend(self.response_values().map(|(field, value)| (field, hash(value))));
-        hashes.push((ENDING, hash(self.address())));
         hashes
     }
 
@@ -127,14 +80,14 @@ impl LinkForm {
             forward_query,
             forward_path,
             alias_length: _,
-            redirect_status: _,
-            social_title: _,
-            social_description: _,
-            social_image: _,
+            redirect_status,
+            social_title,
+            social_description,
+            social_image,
             other_names: _,
             notes: _,
             expires_exact: _,
-            afterwards: _,
+            expired_url,
             domain: _,
             zone: _,
             password: _,
@@ -154,7 +107,7 @@ impl LinkForm {
             rule_from_time: _,
             rule_local_until: _,
             rule_until_time: _,
-            rules_as_typed: _,
+            rules_as_typed,
         } = self;
         vec![
             ("url", url),
@@ -173,17 +126,12 @@ impl LinkForm {
             ("utm_medium", utm_medium),
             ("utm_term", utm_term),
             ("utm_content", utm_content),
-        ]
-    }
-
-    /// The inputs for the redirect status and the social preview, with their field names.
-    fn response_values(&mut self) -> [(&'static str, &mut String); 4] {
-        self.redirect_status.resize(1, String::new());
-        [
-            ("redirect_status", &mut self.redirect_status[0]),
-            ("social.title", &mut self.social_title),
-            ("social.description", &mut self.social_description),
-            ("social.image", &mut self.social_image),
+            ("expired_url", expired_url),
+            ("rules_as_typed", rules_as_typed),
+            ("redirect_status", redirect_status),
+            ("social.title", social_title),
+            ("social.description", social_description),
+            ("social.image", social_image),
         ]
     }
 }

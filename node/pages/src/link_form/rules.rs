@@ -24,10 +24,8 @@ const DEVICES: [(&str, &str); 11] = [
     ("chromeos", "Chromebook"),
     ("tv", "TV"),
 ];
-/// The devices for which forms of earlier releases send an empty row that nobody has touched.
-const PRESELECTED: [&str; 2] = ["ios", "android"];
 
-/// One rule. Its lists are separated by commas. Open forms hold a hash of its `Debug` output, so keep that the same.
+/// One rule. Its lists are separated by commas.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) url: String,
@@ -73,17 +71,13 @@ impl Row {
     pub(super) fn has_only_start(&self) -> bool {
         !self.from.is_empty() && self.until.is_empty() && !self.has_audience()
     }
-
-    fn is_preselected(&self) -> bool {
-        PRESELECTED.into_iter().any(|device| *self == Self { devices: device.to_owned(), ..Self::default() })
-    }
 }
 
 impl LinkForm {
     pub(super) fn rows(&self) -> Vec<Row> {
         let row = |at: usize| {
             let cell = |column: &[String]| column.get(at).map_or("", |cell| cell.trim()).to_owned();
-            let row = Row {
+            Row {
                 url: unwrapped(&cell(&self.rule_url)).to_owned(),
                 devices: cell(&self.rule_devices),
                 languages: cell(&self.rule_languages),
@@ -100,8 +94,7 @@ impl LinkForm {
                     self.rule_local_until.get(at),
                     &cell(&self.rule_until_time),
                 ),
-            };
-            if self.afterwards.is_empty() && row.is_preselected() { Row::default() } else { row }
+            }
         };
         // Keep one more row than the limit, so that validation refuses too many rules.
         (0..self.rule_url.len().min(MAX_RULES + 1)).map(row).collect()
@@ -110,7 +103,6 @@ impl LinkForm {
     /// A row's time in RFC 3339, or as it was typed if it can't be read. `exact` is the stored time.
     fn edited_time(&self, moment: Moment, exact: String, day: Option<&String>, time: &str) -> String {
         let Some(day) = day.map(|day| day.trim()) else { return exact };
-        let (day, time) = day.split_once('T').unwrap_or((day, time));
         let zone = Zone(TimeZone::UTC).unless(&self.zone).ok();
         match zone.and_then(|zone| moment.read(day, time, exact.parse().ok(), &zone).ok()) {
             Some(read) => read.map_or_else(String::new, |read| read.to_string()),
@@ -141,7 +133,7 @@ impl LinkForm {
     /// The numbered rows to show: the used ones, and an empty one if the link can have another rule.
     pub(super) fn offered_rows(&self) -> Vec<Row> {
         let mut rows = self.used_rows();
-        if rows.len() + usize::from(!self.address().is_empty()) < MAX_RULES {
+        if rows.len() < MAX_RULES {
             rows.push(Row::default());
         }
         rows
@@ -149,9 +141,8 @@ impl LinkForm {
 
     /// The name of the input for the target of the rule that is saved at `index`.
     pub(super) fn input_of_rule(&self, index: usize) -> Option<String> {
-        let address = if self.address().is_empty() { None } else { Some("afterwards".to_owned()) };
-        let rows = self.used_rows().into_iter().enumerate().filter(|(_, row)| !row.url.is_empty());
-        address.into_iter().chain(rows.map(|(at, _)| input_of_row(at))).nth(index)
+        let mut rows = self.used_rows().into_iter().enumerate().filter(|(_, row)| !row.url.is_empty());
+        rows.nth(index).map(|(at, _)| input_of_row(at))
     }
 
     /// Refuses a new row that lacks its target. Emptying the target of an earlier row removes it.

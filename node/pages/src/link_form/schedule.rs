@@ -14,8 +14,6 @@ use super::{LinkForm, wrong};
 enum Clash {
     /// The link has expired by the time that the row begins.
     Expiry,
-    /// The address for afterwards takes all visitors by the time that the row begins.
-    Afterwards,
     /// The row takes all visitors from this time on, so a later "Works until" extends nothing.
     EndsEarlier(String),
     /// The earlier row with this number takes all of them.
@@ -28,11 +26,10 @@ impl Clash {
     fn advice(&self) -> String {
         match self {
             Self::Expiry => "the link expires before this row begins; empty “Works until” and “End time”".to_owned(),
-            Self::Afterwards => {
-                "“Afterwards, send visitors to” takes all visitors before this row begins; let the row begin before “Works until” ends".to_owned()
-            }
             Self::EndsEarlier(start) => {
-                format!("this row replaces the usual target from {start} on, before “Works until” ends; to keep the usual target until then, empty this row’s target")
+                format!(
+                    "this row replaces the usual target from {start} on, before “Works until” ends; to keep the usual target until then, empty this row’s target"
+                )
             }
             Self::ByRow(number) => {
                 format!("row {number} comes first and takes all these visitors; let it end before this row begins")
@@ -111,10 +108,7 @@ impl LinkForm {
                 rows.iter().filter(|other| !other.url.is_empty() && other.has_conditions_of(row)).count()
             };
             let is_new = twins(&rows[..=index]) > twins(&earlier);
-            if is_new
-                && let Some(clash @ (Clash::Expiry | Clash::Afterwards | Clash::ByRow(_))) =
-                    self.clash(&rows, index, zone)
-            {
+            if is_new && let Some(clash @ (Clash::Expiry | Clash::ByRow(_))) = self.clash(&rows, index, zone) {
                 return refuse(&clash.advice());
             }
         }
@@ -134,9 +128,9 @@ impl LinkForm {
 
     fn clash(&self, rows: &[Row], index: usize, zone: &Zone) -> Option<Clash> {
         let row = rows.get(index).filter(|row| !row.url.is_empty())?;
-        let end = self.ending().moment(zone).ok().flatten();
+        let end = self.end(zone).ok().flatten();
         if end.is_some_and(|end| end <= row.start()) {
-            return Some(if self.address().is_empty() { Clash::Expiry } else { Clash::Afterwards });
+            return Some(Clash::Expiry);
         }
         let first = |hides: fn(&Row, &Row) -> bool| {
             Some(

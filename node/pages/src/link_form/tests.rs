@@ -54,29 +54,6 @@ fn only_fields_that_were_edited_are_changed() {
 }
 
 #[test]
-fn the_address_for_afterwards_begins_when_the_day_is_over_and_is_shown_with_that_day() {
-    for (zone, day, time, start) in [
-        ("Europe/Berlin", "2030-02-28", "", "2030-02-28T23:00:00.000Z"),
-        ("Europe/Berlin", "2030-02-28", "18:30", "2030-02-28T17:30:00.000Z"),
-        // This day has only 23 hours.
-        ("Europe/Berlin", "2030-03-31", "", "2030-03-31T22:00:00.000Z"),
-        // The next day begins at 01:00.
-        ("America/Sao_Paulo", "2018-11-03", "", "2018-11-04T03:00:00.000Z"),
-    ] {
-        let zone = Zone(time_zone::find(zone).unwrap());
-        let typed = Ending { day: day.into(), time: time.into(), exact: None, address: "b.example".into() };
-        let stored = ending::join(&typed, Vec::new(), &zone).unwrap();
-        assert_eq!((stored.expires_at, &*stored.rules[0].from), (None, start));
-        let (shown, rows) = ending::split(stored, &zone);
-        assert_eq!((&*shown.day, &*shown.time, &*shown.address, rows.len()), (day, time, "b.example", 0));
-
-        // With 00:00, the offer ends when that day begins.
-        let earlier = Ending { time: "00:00".into(), ..shown }.moment(&zone).unwrap().unwrap();
-        assert_eq!(zone.at(earlier).datetime().to_string(), format!("{day}T00:00:00"));
-    }
-}
-
-#[test]
 fn times_are_in_the_visitors_zone_and_a_day_without_one_is_whole() {
     let timed = created("url=a.example&valid_from=2030-07-01&valid_time=09:30&expires_at=2030-12-24");
     assert_eq!([&timed["valid_from"], &timed["expires_at"]], ["2030-07-01T07:30:00.000Z", "2030-12-24T22:59:59.999Z"]);
@@ -103,12 +80,12 @@ fn the_campaign_builder_changes_nothing_else_in_a_target() {
 
 #[test]
 fn rows_without_a_target_are_left_out_and_names_become_codes() {
-    let rows = "rule_url=&rule_devices=ios&rule_languages=&rule_url=b.example&rule_devices=&rule_languages=German,+fr";
+    let rows = "rule_url=&rule_devices=&rule_languages=&rule_url=b.example&rule_devices=&rule_languages=German,+fr";
     assert_eq!(
         created(&format!("url=a.example&{rows}"))["rules"],
         json!([{ "url": "b.example", "languages": ["de", "fr"] }])
     );
-    assert_eq!(created("url=a.example&rule_url=&rule_devices=ios&tags=+"), created("url=a.example"));
+    assert_eq!(created("url=a.example&rule_url=&rule_devices=&tags=+"), created("url=a.example"));
 }
 
 #[test]
@@ -116,7 +93,7 @@ fn a_new_row_needs_a_target_and_an_earlier_one_goes_without_it() {
     let form = |fields: &str| serde_html_form::from_str::<LinkForm>(fields).unwrap();
     let emptied = form("url=a.example&rule_url=&rule_countries=DE");
     assert_eq!(emptied.creation(&berlin()).err().unwrap().invalid_field(), Some("target-1"));
-    let for_phones = form("url=a.example&afterwards=&rule_url=&rule_devices=ios");
+    let for_phones = form("url=a.example&rule_url=&rule_devices=ios");
     assert_eq!(for_phones.creation(&berlin()).err().unwrap().invalid_field(), Some("target-1"));
     let content = LinkContent::example();
     let before = form_of(content.clone());
@@ -160,11 +137,9 @@ fn a_rows_day_needs_no_time_and_its_stored_seconds_stay_until_it_is_edited() {
         ["2030-06-30T22:00:00.000Z", "2030-07-02T21:59:59.999Z"]
     );
     let exact = "2030-06-30T22:00:30.456Z";
-    for (typed, expected) in [
-        ("2030-07-01&rule_from_time=00:00", exact),
-        ("2030-07-01T00:00", exact),
-        ("2030-07-01&rule_from_time=09:15", "2030-07-01T07:15:00.000Z"),
-    ] {
+    for (typed, expected) in
+        [("2030-07-01&rule_from_time=00:00", exact), ("2030-07-01&rule_from_time=09:15", "2030-07-01T07:15:00.000Z")]
+    {
         assert_eq!(times(&format!("rule_from={exact}&rule_local_from={typed}"))[0], expected, "{typed}");
     }
 }

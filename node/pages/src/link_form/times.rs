@@ -17,8 +17,6 @@ pub(super) enum Moment {
     Start,
     /// An expiry, or the end of a row: 23:59:59.999.
     End,
-    /// The start of the rule that follows the day: the next midnight.
-    Afterwards,
 }
 
 impl Moment {
@@ -28,8 +26,6 @@ impl Moment {
         let whole_day = match self {
             Self::Start if local.time() == Time::midnight() => Some(local.date()),
             Self::End if local.time() == END_OF_DAY => Some(local.date()),
-            // Where summer time begins at midnight, that day starts at 01:00.
-            Self::Afterwards if local.start_of_day().is_ok_and(|start| start == local) => local.date().yesterday().ok(),
             _ => None,
         };
         whole_day.map_or_else(|| day_and_time(&local), |day| (day.to_string(), String::new()))
@@ -59,18 +55,14 @@ impl Moment {
         let local = if time.is_empty() {
             self.without_time(day)
         } else {
-            Some(day.to_datetime(time.parse().map_err(|_| refuse("choose a time, such as 18:30"))?))
+            day.to_datetime(time.parse().map_err(|_| refuse("choose a time, such as 18:30"))?)
         };
-        let moment = local.and_then(|local| UnixMs::new(zone.0.to_timestamp(local).ok()?.as_millisecond()).ok());
+        let moment = zone.0.to_timestamp(local).ok().and_then(|moment| UnixMs::new(moment.as_millisecond()).ok());
         moment.map(Some).ok_or_else(|| refuse("choose a day between the years 1970 and 9998"))
     }
 
-    fn without_time(self, day: Date) -> Option<DateTime> {
-        match self {
-            Self::Start => Some(day.into()),
-            Self::End => Some(day.to_datetime(END_OF_DAY)),
-            Self::Afterwards => day.tomorrow().ok().map(DateTime::from),
-        }
+    const fn without_time(self, day: Date) -> DateTime {
+        day.to_datetime(if matches!(self, Self::Start) { Time::midnight() } else { END_OF_DAY })
     }
 }
 

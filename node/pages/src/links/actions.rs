@@ -1,7 +1,8 @@
-//! What can be done with selected links: tag, disable, enable, delete, restore and hand over. If some of them can't be
-//! changed, the others still are, and the visitor reads which failed and why.
+//! What can be done with selected links: tag, disable, enable, end, delete, restore and hand over. If some of them
+//! can't be changed, the others still are, and the visitor reads which failed and why.
 
 mod ask;
+mod ending;
 mod outcome;
 mod selection;
 
@@ -13,8 +14,10 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::find_link::find;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::session::Session;
+use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_api::http::time_limits::Deadline;
 use stint_api::http::wire::links::DisabledBody;
@@ -26,6 +29,7 @@ use stint_service::links::{Adjustment, LinkError};
 use tokio::time::timeout_at;
 use url::form_urlencoded::{self, Serializer};
 
+use self::ending::Ending;
 use self::outcome::Outcome;
 use crate::tags::split_tags;
 
@@ -56,6 +60,15 @@ pub(super) struct ActionForm {
     reason: String,
     /// Given if links are disabled for legal reasons.
     legal: Option<String>,
+    /// The end for all links, as typed: a day, a time, their zone, and the address for afterwards.
+    #[serde(default)]
+    expires_at: String,
+    #[serde(default)]
+    expires_time: String,
+    #[serde(default)]
+    zone: String,
+    #[serde(default)]
+    expired_url: String,
     /// Set if the form comes from the confirmation page.
     confirmed: Option<String>,
     /// The query of the list, or of the bin, to return to.
@@ -74,6 +87,7 @@ enum Action {
     Untag,
     Enable,
     Disable,
+    End,
     Delete,
     Restore,
     HandOver,
@@ -83,6 +97,7 @@ enum Action {
 pub(super) async fn act(
     State(api): State<Arc<Api>>,
     deadline: Deadline,
+    zone: Zone,
     CheckedForm { session, mut form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
     session.permit::<WriteLinks>()?;
@@ -94,8 +109,11 @@ pub(super) async fn act(
     if form.code.is_empty() {
         return Ok(Redirect::to(&form.back(&api)).into_response());
     }
-    if form.must_ask(ticked) {
-        return ask::ask(&api, &session, form, last_deletion).await;
+    let is_ending = form.action == Action::End && form.confirmed.is_some();
+    let mistake = if is_ending { Ending::read(&api, &form).err() } else { None };
+    if form.must_ask(ticked) || mistake.is_some() {
+        let zone = zone.unless(&form.zone).unwrap_or(zone);
+        return ask::ask(&api, &session, form, last_deletion, zone, mistake).await;
     }
     let outcome = form.apply_to_all(&api, &session, deadline).await?;
     let end = match (outcome.first_problem(), form.version) {
@@ -121,7 +139,7 @@ fn ends_action(problem: &Problem) -> bool {
 
 impl ActionForm {
     fn must_ask(&self, ticked: usize) -> bool {
-        let is_risky = matches!(self.action, Action::Disable | Action::Delete | Action::HandOver);
+        let is_risky = matches!(self.action, Action::Disable | Action::End | Action::Delete | Action::HandOver);
         // Enter on a tick box presses "Add tag", even if no tag was typed.
         let lacks_tag = matches!(self.action, Action::Tag | Action::Untag) && split_tags(&self.tag).is_empty();
         lacks_tag || ((is_risky || self.code.len() > ticked) && self.confirmed.is_none())
@@ -134,6 +152,7 @@ impl ActionForm {
             Action::Untag => ("untag", "Untag", "untagged"),
             Action::Enable => ("enable", "Enable", "enabled"),
             Action::Disable => ("disable", "Disable", "disabled"),
+            Action::End => ("end", "Set the end of", "changed"),
             Action::Delete => ("delete", "Delete", "deleted"),
             Action::Restore => ("restore", "Restore", "restored"),
             Action::HandOver => ("hand-over", "Hand over", "handed over"),
@@ -157,7 +176,7 @@ impl ActionForm {
     /// code, which counts against the rate limit on guesses. Changes that have begun are finished first, so that the
     /// reported number is exact.
     async fn apply_to_all(&self, api: &Api, session: &Session, deadline: Deadline) -> Result<Outcome, Problem> {
-        let adjustment = self.adjustment()?;
+        let adjustment = self.adjustment(api)?;
         if adjustment.is_some() {
             session.permit::<ReadLinks>()?;
         }
@@ -189,7 +208,7 @@ impl ActionForm {
         }
     }
 
-    fn adjustment(&self) -> Result<Option<Adjustment>, Problem> {
+    fn adjustment(&self, api: &Api) -> Result<Option<Adjustment>, Problem> {
         Ok(Some(match self.action {
             Action::Tag => {
                 let tags = split_tags(&self.tag);
@@ -199,6 +218,7 @@ impl ActionForm {
             Action::Untag => Adjustment::RemoveTags(split_tags(&self.tag)),
             Action::Enable => Adjustment::Enable,
             Action::Disable => Adjustment::Disable(self.disabled().validate()?),
+            Action::End => Ending::read(api, self)?.into(),
             Action::Delete | Action::Restore | Action::HandOver => return Ok(None),
         }))
     }
@@ -212,6 +232,11 @@ impl ActionForm {
     ) -> Result<(), Problem> {
         let by = &session.permit::<WriteLinks>()?;
         let applied = match (adjustment, self.action) {
+            (Some(Adjustment::End { expires_at, expired_url }), _) => {
+                let ending = Ending { expires_at: *expires_at, expired_url: expired_url.clone() };
+                let link = find(api, code, &session.permit()?).await?;
+                api.links.adjust(code, &ending.for_link(link.content_or_blank())?.into(), None, by).await
+            }
             (Some(adjustment), _) => api.links.adjust(code, adjustment, self.version, by).await,
             (None, Action::Restore) => api.links.restore(code, by).await.map(drop),
             (None, Action::HandOver) => api.links.hand_over(code, &self.team, &session.permit()?).await.map(drop),

@@ -139,6 +139,7 @@ fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
         rules,
         redirect_status: _,
         social: _,
+        expired_url: _,
     } = options;
     let rules: Vec<_> = rules.iter().map(RuleBody::new).collect();
     [
@@ -159,7 +160,7 @@ fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
 }
 
 /// Add new columns at the end of this list, because people's spreadsheets rely on the positions of the others.
-fn last_cells(content: &LinkContent) -> [(&'static str, String); 5] {
+fn last_cells(content: &LinkContent) -> [(&'static str, String); 6] {
     let [title, description, image] = content.options.social.texts();
     [
         ("notes", shown(content.notes.as_ref())),
@@ -167,6 +168,7 @@ fn last_cells(content: &LinkContent) -> [(&'static str, String); 5] {
         ("social_title", shown(title)),
         ("social_description", shown(description)),
         ("social_image", shown(image.map(safe_url))),
+        ("expired_url", shown(content.options.expired_url.as_ref().map(|url| safe_url(url.as_str())))),
     ]
 }
 

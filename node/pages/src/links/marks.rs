@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stint_api::http::html::format::number;
 use stint_api::http::html::zone::Zone;
-use stint_model::domain::link::LinkContent;
+use stint_model::domain::link::{LinkContent, VisitLimit};
 use stint_model::domain::redirect::Rule;
 use stint_model::domain::timestamp::UnixMs;
 
@@ -27,10 +27,7 @@ impl Marks {
         // A rule that ends in the last millisecond of a day makes a difference on the next day.
         let day = |time: UnixMs| zone.at(time.plus(Duration::from_millis(1))).strftime("%-d %b %Y").to_string();
         Self {
-            visits: content.limit.map(|limit| {
-                let [used, max] = [limit.visits, limit.max].map(|count| number(count.unsigned_abs()));
-                format!("{used} of {max} {}", if limit.max == 1 { "visit" } else { "visits" })
-            }),
+            visits: content.limit.map(visits_of),
             other_targets: match first.iter().filter(|rule| !is_for_everybody(rule)).count() {
                 0 => None,
                 1 => Some("1 other target".to_owned()),
@@ -39,6 +36,12 @@ impl Marks {
             next_change: coming.filter(|time| in_use(rules, *time) != first).min().map(day),
         }
     }
+}
+
+/// Such as `3 of 100 visits`.
+pub(crate) fn visits_of(limit: VisitLimit) -> String {
+    let [used, max] = [limit.visits, limit.max].map(|count| number(count.unsigned_abs()));
+    format!("{used} of {max} {}", if limit.max == 1 { "visit" } else { "visits" })
 }
 
 /// The rules that visitors can reach at this time. Nobody gets past a rule for everybody.

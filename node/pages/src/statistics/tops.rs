@@ -127,8 +127,9 @@ fn link_label(api: &Api, query: &StatisticsQuery, audience: Audience, link: &Lin
         return (short, None, None);
     }
     let content = link.content_or_blank();
-    let diverted = content.options.catch_all(UnixMs::from_clock(api.clock.unix_ms()));
-    let target = diverted.map_or(content.url.as_str(), |found| found.rule.url.as_str());
+    let now = UnixMs::from_clock(api.clock.unix_ms());
+    let diverted = link.target_after_end(now).or_else(|| Some(&content.options.catch_all(now)?.rule.url));
+    let target = diverted.unwrap_or(&content.url).as_str();
     let about = content.title.as_ref().map_or_else(|| without_scheme(target), |title| title.as_str());
     let same_days = query.with(&[("tag", ""), ("domain", ""), ("owner", "")]);
     let address = format!("{}/ui/links/{}{same_days}", api.settings.base_path(), api.path_name(link));

@@ -45,11 +45,11 @@ impl CreateLinks {
         }
         if let Some(content) = &request.content {
             CreateError::check_social_preview(request.owner, content)?;
-            self.check_targets(Some(&content.url), &content.options.rules, restored_by_admin)?;
+            let expired_url = content.options.expired_url.as_ref();
+            self.check_targets(Some(&content.url), &content.options.rules, expired_url, restored_by_admin)?;
             CreateError::check_period(content.options.valid_from, content.expires_at)?;
-            if let Some(expiry) =
-                content.expires_at.filter(|expiry| *expiry <= self.now() && request.restored.is_none())
-            {
+            let may_have_ended = request.restored.is_some() || expired_url.is_some();
+            if let Some(expiry) = content.expires_at.filter(|expiry| *expiry <= self.now() && !may_have_ended) {
                 return Err(CreateError::ExpiryPassed(expiry));
             }
         }

@@ -38,9 +38,9 @@ pub enum CreateError {
     /// One of the link's other names is refused, for this reason.
     #[error(transparent)]
     OtherName(Box<Self>),
-    /// A target isn't allowed. The index identifies the rule; `None` means the link's main target.
+    /// The target in this field isn't allowed.
     #[error("a target is not allowed")]
-    Target(Option<usize>, #[source] TargetRefusal),
+    Target(TargetField, #[source] TargetRefusal),
     /// The rule with this index needs the visitor's country, which this node can't find.
     #[error("this service doesn't know the countries of visitors")]
     NoCountries(usize),
@@ -85,5 +85,23 @@ impl CreateError {
 impl From<StoreError> for CreateError {
     fn from(error: StoreError) -> Self {
         Self::Store(BatchError::Store(error))
+    }
+}
+
+/// Where a link has one of its targets. It is shown as the field's name in the API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TargetField {
+    Url,
+    Rule(usize),
+    ExpiredUrl,
+}
+
+impl std::fmt::Display for TargetField {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Url => f.write_str("url"),
+            Self::Rule(index) => write!(f, "rules[{index}].url"),
+            Self::ExpiredUrl => f.write_str("expired_url"),
+        }
     }
 }

@@ -5,6 +5,8 @@ use stint_model::domain::disabled::Disabled;
 use stint_model::domain::label::{Tags, caseless};
 use stint_model::domain::link::LinkContent;
 use stint_model::domain::permit::{Permit, WriteLinks};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{Expected, LinkChange};
 
 use super::{ChangeRequest, LinkError, ManageLinks};
@@ -21,6 +23,11 @@ pub enum Adjustment {
     Enable,
     /// A link that is disabled already keeps its reason, unless the new value has a reason or is a legal block.
     Disable(Disabled),
+    /// Sets or removes the expiry, and the address for afterwards.
+    End {
+        expires_at: Option<UnixMs>,
+        expired_url: Option<TargetUrl>,
+    },
 }
 
 impl ManageLinks {
@@ -69,6 +76,9 @@ impl Adjustment {
                 change.disabled = Some(Some(new.clone()));
             }
             Self::Disable(_) => {}
+            Self::End { expires_at, expired_url } => {
+                (change.expires_at, change.expired_url) = (Some(*expires_at), Some(expired_url.clone()));
+            }
         }
         Ok(change)
     }

@@ -44,6 +44,13 @@ impl FieldSet {
             tags: self.pick(LinkField::Tags, &old.tags, &new.tags),
             valid_from: self.pick(LinkField::ValidFrom, &old_options.valid_from, &new_options.valid_from),
             expires_at: self.pick(LinkField::ExpiresAt, &old.expires_at, &new.expires_at),
+            expired_url: self.pick(LinkField::ExpiredUrl, &old_options.expired_url, &new_options.expired_url).filter(
+                |url| {
+                    !url.as_ref()
+                        .zip(old_options.expired_url.as_ref())
+                        .is_some_and(|(new, old)| is_escaped_copy(new, old))
+                },
+            ),
             max_visits: self.pick(LinkField::MaxVisits, &old_limit, &new_limit),
             password_hash: self
                 .pick(LinkField::Password, &old_options.password_hash, &new_options.password_hash)

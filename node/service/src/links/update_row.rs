@@ -61,6 +61,8 @@ pub struct UpdateDetails {
     pub last_changed_by: Option<String>,
     /// The row's names that the link lacks, and isn't meant to get.
     pub ignored_names: Vec<Alias>,
+    /// Why a new expiry has no effect.
+    pub warning: Option<String>,
 }
 
 pub(crate) struct UpdatedRow {
@@ -170,6 +172,7 @@ impl ManageLinks {
         changed.extend(added.first().map(|_| LinkField::OtherNames));
         if let Some(details) = &mut details {
             let former = &link.naming.former_codes[..];
+            details.warning = new.warning_on_expiry().filter(|_| changed.contains(&LinkField::ExpiresAt));
             details.changes = FieldChange::between(old.unwrap_or(LinkContent::blank()), &new);
             details.changes.extend(FieldChange::new("other_names", json!(former), json!([former, added].concat())));
         }

@@ -39,7 +39,7 @@ async fn a_duplicate_keeps_a_pasted_campaign_names_what_it_copies_and_needs_a_pa
         json!([copy["url"], copy["rules"][0]["url"], copy["has_password"]]),
         json!([url, "https://example.com/de?utm_campaign=summer", true])
     );
-    assert_eq!(browser.end(&["/ui/create"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/shorten"]).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -56,7 +56,7 @@ async fn a_pasted_list_is_imported_without_the_forms_options_only_on_request() {
     browser.press("Import without options").await;
     browser.press("Import 2 links").await;
     browser.sees("Imported 2 links").await;
-    assert_eq!(browser.end(&["/ui/create"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/shorten"]).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -119,5 +119,5 @@ async fn on_a_laptop_the_form_suggests_tags_shows_its_button_and_guards_unsaved_
         browser.find(shown).await;
         assert_eq!(asks().await, is_unsaved);
     }
-    assert_eq!(browser.end(&["/edit"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/save"]).await, [""; 0]);
 }

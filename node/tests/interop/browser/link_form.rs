@@ -144,5 +144,5 @@ async fn a_form_outlasts_its_session_without_javascript_and_asks_for_the_passwor
     browser.sees("Your short link is ready").await;
     assert_eq!(node.client().get("/api/v1/links/sale").await.json()["notes"], notes);
     assert_eq!(node.visitor().get_with("/sale", &[("x-link-password", "sesame")]).await.status, 302);
-    assert_eq!(browser.end(&["/ui/create"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/shorten"]).await, [""; 0]);
 }

@@ -98,7 +98,7 @@ async fn a_target_for_after_a_date_is_set_in_the_forms_zone_unless_something_hid
     let rules = &node.client().get("/api/v1/links/offer").await.json()["rules"];
     let march = "2080-03-01T00:00:00.000Z";
     assert_eq!([&rules[0]["from"], &rules[0]["until"], &rules[1]["from"]], [exact, march, march]);
-    assert_eq!(browser.end(&["/edit"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/save"]).await, [""; 0]);
 }
 
 #[tokio::test]
@@ -114,7 +114,7 @@ async fn more_rows_and_a_rate_limit_keep_the_form_with_its_zone() {
     browser.press("Create link").await;
     browser.find("//*[@id='url-error']").await;
     assert_eq!(browser.run("return url.value", &[]).await, "https://example.com/second");
-    browser.end(&["/ui/create"]).await;
+    browser.end(&["/ui/shorten"]).await;
 
     let browser = signed_in(&node, "/ui/new").await;
     browser.run("rules.open = true; document.getElementById('zone').value = 'Asia/Tokyo'", &[]).await;

@@ -36,7 +36,7 @@ async fn an_offer_ends_is_extended_and_loses_its_address_with_and_without_javasc
         node.client().create(&json!({ "url": OFFER, "alias": name, "rules": [phones] })).await;
         let stored = async || {
             let link = node.client().get(&format!("/api/v1/links/{name}")).await.json();
-            json!([link["expires_at"], link["rules"]])
+            json!([link["expires_at"], link["expired_url"], link["rules"]])
         };
         let save = async |said: &str| {
             browser.press("Save").await;
@@ -51,21 +51,16 @@ async fn an_offer_ends_is_extended_and_loses_its_address_with_and_without_javasc
         save("Since 1 March 2020, everybody goes to").await;
         assert_eq!(arrivals(&visitor, name).await, [OVER; 3]);
 
-        browser.fill("Afterwards, send visitors to", "").await;
-        save("This time has passed").await;
-        assert_eq!(arrivals(&visitor, name).await, [OVER; 3]);
-
-        browser.fill("Afterwards, send visitors to", OVER).await;
         fill_by_id(&browser, json!({ "expires_at": "2080-03-31" })).await;
         save("Until 31 Mar 2080 · then example.com/over").await;
         assert_eq!(arrivals(&visitor, name).await, [APP, APP, OFFER]);
-        assert_eq!(stored().await, json!([null, [{ "url": OVER, "from": "2080-03-31T15:00:00.000Z" }, phones]]));
+        assert_eq!(stored().await, json!(["2080-03-31T14:59:59.999Z", OVER, [phones]]));
 
         browser.fill("Afterwards, send visitors to", "").await;
         browser.press("Save").await;
         browser.find("//summary/span[.='Until 31 Mar 2080']").await;
         assert_eq!(arrivals(&visitor, name).await, [APP, APP, OFFER]);
-        assert_eq!(stored().await, json!(["2080-03-31T14:59:59.999Z", [phones]]));
+        assert_eq!(stored().await, json!(["2080-03-31T14:59:59.999Z", null, [phones]]));
     }
-    assert_eq!(browser.end(&["/edit"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/save"]).await, [""; 0]);
 }

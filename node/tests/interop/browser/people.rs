@@ -77,7 +77,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     admin.sees("editor@example.com is removed").await;
     editor.press("Links").await;
     editor.sees("I have no password").await;
-    assert_eq!(admin.end(&["/edit"]).await, [""; 0]);
+    assert_eq!(admin.end(&["/save"]).await, [""; 0]);
     assert_eq!(editor.end(&[]).await, [""; 0]);
 }
 

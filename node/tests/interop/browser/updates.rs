@@ -61,7 +61,7 @@ async fn rows_go_to_the_teams_default_domain_and_an_unknown_host_or_an_edited_na
         admin.create(&link(domain, Some("hats"), "old")).await;
     }
     let mut colleague = Browser::signed_in(&admin, &node.key).await;
-    assert_eq!(colleague.submit("/ui/new", &[("domain", GO), ("more", "default-domain")]).await.status, 200);
+    assert_eq!(colleague.submit("/ui/shorten", &[("domain", GO), ("more", "default-domain")]).await.status, 200);
     let targets = async || [visit(&admin, "localhost", "hats").await, visit(&admin, GO, "hats").await];
     let browser = signed_in(&node).await;
     preview(&browser, "slug,url\nhats,https://example.com/new").await;

@@ -16,7 +16,7 @@ impl Form {
     }
 
     pub(super) fn on(page: &Response) -> Self {
-        let form = page.text().split("<form ").find(|form| form.contains("name=\"afterwards\"")).unwrap();
+        let form = page.text().split("<form ").find(|form| form.contains("name=\"expired_url\"")).unwrap();
         let form = form.split("</form>").next().unwrap();
         let mut fields = Vec::new();
         for (at, _) in form.match_indices('<') {

@@ -1,6 +1,6 @@
 //! "Works until" and "Afterwards, send visitors to" end an offer together.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::form::Form;
 use crate::support::people::between;
@@ -18,147 +18,80 @@ async fn start() -> (TestNode, Browser, Client) {
     (node, browser, shop)
 }
 
-async fn store(shop: &Client, expiry: Option<&str>, rules: Value) {
-    assert_eq!(shop.patch(LINK, &json!({ "expires_at": expiry, "rules": rules })).await.status, 200);
-}
-
-/// The link's expiry and rules.
-async fn stored(shop: &Client) -> Value {
-    let link = shop.get(LINK).await.json();
-    json!([link["expires_at"], link["rules"]])
-}
-
 async fn save(browser: &Browser, typed: &[(&str, &str)]) -> Response {
     Form::open(browser, PAGE).await.send(browser, typed).await
 }
 
-fn over_from(start: &str) -> Value {
-    json!({ "url": OVER, "from": start })
+async fn end(shop: &Client, expiry: &str) {
+    assert_eq!(shop.patch(LINK, &json!({ "expires_at": expiry, "expired_url": OVER })).await.status, 200);
 }
 
 #[tokio::test]
-async fn the_address_decides_whether_the_unedited_date_is_an_expiry_or_a_rule() {
+async fn the_form_ends_extends_and_reopens_an_offer_and_all_pages_say_so() {
     let (_node, browser, shop) = Box::pin(start()).await;
-    let phones = json!({ "url": APP, "devices": ["phone"] });
-    for (expiry, start) in [
-        ("2080-02-29T23:59:59.999Z", "2080-03-01T00:00:00.000Z"),
-        ("2080-03-01T10:20:30.456Z", "2080-03-01T10:20:30.456Z"),
-    ] {
-        store(&shop, Some(expiry), json!([phones])).await;
-        save(&browser, &[("afterwards", "<example.com/over>")]).await;
-        assert_eq!(stored(&shop).await, json!([null, [over_from(start), phones]]));
-        assert_eq!(Form::open(&browser, PAGE).await.values("rule_url"), [APP, ""]);
-        save(&browser, &[("afterwards", "")]).await;
-        assert_eq!(stored(&shop).await, json!([expiry, [phones]]));
+    let says = async |path: &str, text: &str| {
+        let page = browser.open(path).await;
+        assert!(page.text().contains(text), "{text} in {page:?}");
+    };
+    save(&browser, &[("expires_at", "2020-02-29"), ("expired_url", "<example.com/over>")]).await;
+    assert_eq!(shop.location("offer").await, OVER);
+    for path in ["/ui/links", "/ui/links/offer", PAGE] {
+        says(path, "Since 1 March 2020, everybody goes to").await;
     }
+    save(&browser, &[("expires_at", "2080-03-31"), ("max_visits", "5")]).await;
+    assert_eq!(shop.location("offer").await, "https://example.com/");
+    says("/ui/links/offer", "Works until 31 March 2080, 23:59 UTC · 1 of 5 visits used").await;
+    says("/ui/links/offer", "Afterwards: <a href=\"https://example.com/over\"").await;
+    says(PAGE, "<dt>Afterwards, send visitors to</dt>").await;
+    save(&browser, &[("expires_at", ""), ("expired_url", "")]).await;
+    let link = shop.get(LINK).await.json();
+    assert!(["expires_at", "expired_url", "rules"].iter().all(|field| link[field].is_null()), "{link}");
 }
 
 #[tokio::test]
-async fn an_ended_offer_is_not_reopened_by_mistake_and_errors_are_at_their_fields() {
+async fn errors_are_at_their_fields() {
     let (_node, browser, shop) = Box::pin(start()).await;
-    store(&shop, None, json!([over_from("2020-03-01T00:00:00Z")])).await;
+    end(&shop, "2020-03-01T00:00:00Z").await;
     let before = shop.get(LINK).await.json();
     for (typed, input, advice) in [
-        (&[("afterwards", "")][..], "expires_at", "This time has passed"),
-        (&[("expires_at", "")], "expires_at", "Choose a day, or empty"),
+        (&[("expires_at", "2021-01-01"), ("expired_url", "")][..], "expires_at", "This time has passed"),
         (&[("valid_from", "2020-03-01")], "expires_at", "Choose an end after “Works from”"),
-        (&[("afterwards", "javascript:1")], "afterwards", "unsafe"),
+        (&[("expired_url", "javascript:1")], "expired_url", "unsafe"),
         (&[("rule_devices", "ios"), ("rule_url", "javascript:1")], "target-1", "unsafe"),
-        (&[("rule_local_from", "2020-04-01"), ("rule_url", APP)], "target-1", "takes all visitors before this row"),
+        (&[("rule_local_from", "2020-04-01"), ("rule_url", APP)], "target-1", "expires before this row"),
     ] {
         let page = save(&browser, typed).await;
         assert!(page.status == 422 && page.text().contains(advice), "{typed:?}: {page:?}");
         assert!(between(&page, &format!("<input id=\"{input}\""), '>').contains("aria-invalid"), "{typed:?}");
     }
     assert_eq!(shop.get(LINK).await.json(), before);
-
-    store(&shop, None, json!(vec![json!({ "url": APP, "devices": ["ios"] }); 20])).await;
-    let full = save(&browser, &[("expires_at", "2080-01-01"), ("afterwards", OVER)]).await;
-    assert!(between(&full, "id=\"afterwards-help\"", '<').contains("can have 20 other targets"), "{full:?}");
 }
 
 #[tokio::test]
-async fn the_page_names_a_row_that_ends_the_offer_earlier_and_what_applies_afterwards_too() {
-    let (_node, browser, shop) = Box::pin(start()).await;
-    let march = over_from("2080-03-01T00:00:00Z");
-    for (expiry, rules, has_note) in [
-        (None, json!([march]), false),
-        (None, json!([over_from("2080-04-01T00:00:00Z"), march]), true),
-        (Some("2080-04-01T00:00:00Z"), json!([march]), true),
-    ] {
-        store(&shop, expiry, rules).await;
-        let page = browser.open(PAGE).await;
-        let note = "Row 1 of the other targets</a>: this row replaces the usual target from 1 Mar 2080 on";
-        assert_eq!(page.text().contains(note), has_note, "{page:?}");
-        assert!(!page.text().contains("afterwards too."));
-    }
-    for (change, said) in [
-        (json!({ "max_visits": 5 }), "The visit limit applies afterwards too."),
-        (json!({ "password": "sesame" }), "The password and the visit limit apply afterwards too."),
-    ] {
-        shop.patch(LINK, &change).await;
-        assert!(browser.open(PAGE).await.text().contains(said), "{said}");
-    }
-}
-
-#[tokio::test]
-async fn the_history_shows_an_extension_as_a_change_of_the_date() {
-    let (_node, browser, shop) = Box::pin(start()).await;
-    store(&shop, None, json!([over_from("2080-03-01T00:00:00.000Z")])).await;
-    save(&browser, &[("expires_at", "2080-03-31")]).await;
+async fn a_stored_rule_stays_a_row_and_no_open_page_of_an_earlier_release_saves() {
+    let (_node, mut browser, shop) = Box::pin(start()).await;
+    let rules = json!([{ "url": OVER, "from": "2080-03-01T00:00:00.000Z" }]);
+    shop.patch(LINK, &json!({ "rules": rules, "password": "sesame" })).await;
+    let form = Form::open(&browser, PAGE).await;
+    assert_eq!((form.values("rule_url"), form.values("expired_url")), (vec![OVER, ""], vec![""]));
+    save(&browser, &[("expires_at", "2080-04-01")]).await;
     let page = browser.open(PAGE).await;
-    for text in ["<dt>Works until</dt>", "<bdi>29 Feb 2080</bdi></del>", "<bdi>31 Mar 2080</bdi></dd>"] {
-        assert!(page.text().contains(text), "{text} in {page:?}");
+    for note in ["this row replaces the usual target from 1 Mar 2080 on", "This address needs no password"] {
+        assert!(page.text().contains(note), "{note} in {page:?}");
     }
-}
-
-#[tokio::test]
-async fn a_conflict_treats_the_date_and_the_address_as_one() {
-    let (_node, browser, shop) = Box::pin(start()).await;
-    let march = over_from("2080-03-01T00:00:00.000Z");
-    store(&shop, None, json!([march])).await;
-    let opened = Form::open(&browser, PAGE).await;
-    save(&browser, &[("afterwards", ""), ("rule_devices", "ios"), ("rule_url", APP)]).await;
-
-    let unrelated = Form::on(&opened.send(&browser, &[("title", "Mine")]).await);
-    assert_eq!([unrelated.values("expires_at"), unrelated.values("afterwards")], [["2080-02-29"], [""]]);
-
-    let refused = opened.send(&browser, &[("expires_at", "2080-03-31")]).await;
-    assert!(refused.text().contains("You have changed “Works until” too"), "{refused:?}");
-    Form::on(&refused).send(&browser, &[]).await;
-    let phones = json!({ "url": APP, "devices": ["ios"] });
-    assert_eq!(stored(&shop).await, json!([null, [over_from("2080-04-01T00:00:00.000Z"), phones]]));
-
-    let opened = Form::open(&browser, PAGE).await;
-    save(&browser, &[("expires_at", "2080-04-30")]).await;
-    let refused = opened.send(&browser, &[("afterwards", APP)]).await;
-    for text in [
-        "<dt>Works until</dt>",
-        "<bdi>31 Mar 2080</bdi></del>",
-        "<bdi>30 Apr 2080</bdi></dd>",
-        "You have changed “Afterwards, send visitors to” too",
-        "the form has your values for both",
-    ] {
-        assert!(refused.text().contains(text), "{text} in {refused:?}");
+    let before = shop.get("/api/v1/links").await.json();
+    assert_eq!(before["links"][0]["rules"], rules);
+    for path in ["/", "/ui/new", "/ui/create", "/ui/links/offer", PAGE, "/ui/links/offer/edit"] {
+        let page = browser.submit(path, &[("url", APP), ("expires_at", "2080-02-29"), ("afterwards", OVER)]).await;
+        assert!(page.status == 409 && page.text().contains("reload the page"), "{path}: {page:?}");
     }
-}
-
-#[tokio::test]
-async fn the_page_says_so_if_a_row_takes_the_place_of_a_removed_end() {
-    let (_node, browser, shop) = Box::pin(start()).await;
-    store(&shop, None, json!([over_from("2080-04-01T00:00:00Z"), over_from("2020-01-01T00:00:00Z")])).await;
-    for has_note in [true, false] {
-        let saved = save(&browser, &[("expires_at", ""), ("afterwards", "")]).await;
-        let page = browser.open(saved.header("location").trim_end_matches("#done")).await;
-        let note = "has become the link’s end: <a href=\"#schedule\">“Works until”</a> is now 31 Dec 2019.";
-        assert_eq!(page.text().contains(note), has_note, "{page:?}");
-    }
+    assert_eq!(shop.get("/api/v1/links").await.json(), before);
 }
 
 #[tokio::test]
 async fn a_new_link_is_refused_with_a_copied_end_that_has_passed_or_a_row_without_a_target() {
     let (_node, browser, shop) = Box::pin(start()).await;
-    store(&shop, None, json!([over_from("2020-03-01T00:00:00Z")])).await;
+    end(&shop, "2020-03-01T00:00:00Z").await;
     let duplicate = Form::open(&browser, "/ui/new?duplicate=offer").await;
     let ended = duplicate.send(&browser, &[]).await;
     assert!(between(&ended, "id=\"expires_at-help\"", '<').contains("This time has passed"), "{ended:?}");
@@ -175,37 +108,30 @@ async fn a_new_link_is_refused_with_a_copied_end_that_has_passed_or_a_row_withou
 async fn the_address_gets_the_campaign_also_in_a_duplicate() {
     let (_node, browser, shop) = Box::pin(start()).await;
     let exact = "2080-03-01T10:20:30.456Z";
-    store(&shop, None, json!([over_from(exact)])).await;
+    end(&shop, exact).await;
     save(&browser, &[("utm_campaign", "spring")]).await;
     let duplicate = Form::open(&browser, "/ui/new?duplicate=offer").await;
     duplicate.send(&browser, &[("alias", "copy"), ("utm_campaign", "summer")]).await;
     for (alias, campaign) in [("offer", "spring"), ("copy", "summer")] {
-        let rules = json!([{ "url": format!("{OVER}?utm_campaign={campaign}"), "from": exact }]);
-        assert_eq!(shop.get(&format!("/api/v1/links/{alias}")).await.json()["rules"], rules);
+        let link = shop.get(&format!("/api/v1/links/{alias}")).await.json();
+        assert_eq!([&link["expired_url"], &link["expires_at"]], [&format!("{OVER}?utm_campaign={campaign}"), exact]);
     }
 }
 
 #[tokio::test]
-async fn forms_of_earlier_releases_keep_the_rule_and_new_forms_avoid_their_paths() {
+async fn the_list_ends_many_links_at_once_but_none_that_a_rule_has_ended() {
     let (_node, mut browser, shop) = Box::pin(start()).await;
-    let exact = "2080-03-01T00:00:30.456Z";
-    store(&shop, None, json!([over_from(exact)])).await;
-    let basics = [("url", "https://example.com/"), ("alias", "offer"), ("zone", "UTC"), ("expires_at", "")];
-    let row = |day, time| {
-        let own = [("rule_url", OVER), ("rule_devices", ""), ("rule_from", exact), ("rule_local_from", day)];
-        [&own[..], &[("rule_from_time", time), ("rule_url", ""), ("rule_devices", "ios")]].concat()
-    };
-    for (rows, start) in [
-        (Vec::new(), exact),
-        (row("2080-03-01T00:00", ""), exact),
-        (row("2080-03-01", "00:00"), exact),
-        (row("2080-04-01", ""), "2080-04-01T00:00:00.000Z"),
-    ] {
-        assert_eq!(browser.submit(PAGE, &[&basics[..], &rows].concat()).await.status, 303);
-        assert_eq!(stored(&shop).await, json!([null, [over_from(start)]]), "{rows:?}");
-    }
-
-    assert_eq!(Form::open(&browser, PAGE).await.action, "/ui/links/offer/edit");
-    assert_eq!(Form::open(&browser, "/ui/new").await.action, "/ui/create");
-    assert_eq!(Form::open(&browser.another(), "/").await.action, "/ui/create");
+    shop.create(&json!({ "url": "https://example.com/?utm_campaign=fall", "alias": "in-fall" })).await;
+    let rules = json!([{ "url": APP, "from": "2019-01-01T00:00:00Z" }]);
+    shop.create(&json!({ "url": "https://example.com/", "alias": "by-rule", "rules": rules })).await;
+    let selected = [("do", "end"), ("code", "offer"), ("code", "in-fall"), ("code", "by-rule")];
+    assert!(browser.submit("/ui/selection", &selected).await.text().contains("Set the end of 3 links?"));
+    let typed = [&selected[..], &[("confirmed", "yes"), ("expires_at", "2020-02-29"), ("zone", "Asia/Tokyo")]].concat();
+    let refused = browser.submit("/ui/selection", &typed).await;
+    assert!(refused.text().contains("This time has passed") && refused.text().contains("2020-02-29"), "{refused:?}");
+    let done = browser.submit("/ui/selection", &[&typed[..], &[("expired_url", OVER)]].concat()).await;
+    assert!(done.text().contains("2 links were changed") && done.text().contains("Rule 1 sends everybody"), "{done:?}");
+    assert_eq!(shop.get(LINK).await.json()["expires_at"], "2020-02-29T14:59:59.999Z");
+    assert_eq!(shop.location("offer").await, OVER);
+    assert_eq!(shop.location("in-fall").await, format!("{OVER}?utm_campaign=fall"));
 }

@@ -59,10 +59,10 @@ fn rule() -> impl Strategy<Value = Value> {
 }
 
 /// A link as an export has it, so that it can have expired.
-fn link() -> impl Strategy<Value = Value> {
+pub(super) fn link() -> impl Strategy<Value = Value> {
     let count = prop_oneof![9 => 0..4_usize, 1 => Just(20)];
-    (target(), period(), count.prop_flat_map(|count| vec(rule(), count))).prop_map(|(url, (start, end), rules)| {
-        json!({ "url": url, "valid_from": start, "expires_at": end, "rules": rules, "restore": {} })
+    (target(), period(), count.prop_flat_map(|count| vec(rule(), count)), option::of(target())).prop_map(|(url, (start, end), rules, over)| {
+        json!({ "url": url, "expired_url": over, "valid_from": start, "expires_at": end, "rules": rules, "restore": {} })
     })
 }
 

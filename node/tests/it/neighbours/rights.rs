@@ -69,7 +69,7 @@ async fn a_key_that_may_only_write_gets_back_only_what_it_has_sent() {
         (200, writer.patch("/api/v1/links/plan", &json!({ "max_visits": 7 })).await),
         (200, writer.try_create(&json!({ "url": renamed["short_url"] })).await),
         (200, writer.try_create(&json!({ "url": "https://example.com/open", "alias": "open" })).await),
-        (403, browser.submit("/ui/links/plan", &[("url", "no url")]).await),
+        (403, browser.submit("/ui/links/plan/save", &[("url", "no url")]).await),
     ];
     for (status, answer) in &answers {
         assert!(answer.status == *status && !answer.text().contains("secret"), "{answer:?}");

@@ -32,7 +32,7 @@ impl Form {
     async fn save(&self, browser: &mut Browser, typed: &[(&str, &str)]) -> Response {
         let kept = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let fields: BTreeMap<_, _> = kept.chain(typed.iter().copied()).collect();
-        browser.submit("/ui/links/sale/edit", &fields.into_iter().collect::<Vec<_>>()).await
+        browser.submit("/ui/links/sale/save", &fields.into_iter().collect::<Vec<_>>()).await
     }
 }
 
@@ -176,7 +176,7 @@ async fn the_history_names_the_person_who_created_a_link_on_the_front_page() {
     let node = TestNode::start().await;
     let mut operator = Browser::in_new_team(&node.visitor(), &node.key, "shop").await;
     let mut editor = operator.add("editor@example.com", "editor").await;
-    editor.submit("/", &[("url", "https://example.com/"), ("alias", "sale")]).await;
+    editor.submit("/ui/shorten", &[("url", "https://example.com/"), ("alias", "sale")]).await;
     assert_shows(&editor.open(PAGE).await, 200, &["<strong>Created</strong> by <bdi>editor"]);
     let creator = &node.client().get(&path("sale", "/history")).await.json()["entries"][0]["by"];
     assert!(creator["person_id"].is_i64() && creator["key_id"].is_null(), "{creator}");

@@ -12,7 +12,7 @@ use stint_model::domain::target_url::TargetUrlError;
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::{IdError, SnowflakeError};
 use stint_model::ports::link_store::StoreError;
-use stint_service::create::CreateError;
+use stint_service::create::{CreateError, TargetField};
 use stint_service::decode_ids::DecodeError;
 use stint_service::issue_ids::IssueError;
 use stint_service::limits::Excess;
@@ -79,7 +79,7 @@ fn every_error_has_its_status_and_type() {
         (MemberError::Coordination(no_answer()).into(), 503, "unavailable"),
         (MemberError::Coordination(unknown()).into(), 503, "unavailable"),
         (CreateError::AliasTaken(alias()).into(), 409, "alias-taken"),
-        (CreateError::Target(None, TargetRefusal::LeadsBack("sho.rt".to_owned())).into(), 422, "link-loop"),
+        (CreateError::Target(TargetField::Url, TargetRefusal::LeadsBack("sho.rt".to_owned())).into(), 422, "link-loop"),
         (CreateError::ReuseNotPlain.into(), 422, "invalid-field"),
         (CreateError::IdempotencyMismatch.into(), 422, "idempotency-key-reused"),
         (CreateError::Store(BatchError::Overloaded).into(), 503, "overloaded"),

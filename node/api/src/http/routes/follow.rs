@@ -7,6 +7,7 @@
 //! visit against the limit. Both ways end by handing the click to the collector.
 
 mod decision;
+mod ended;
 mod options;
 mod outcome;
 mod social;
@@ -36,7 +37,7 @@ use utoipa::ToSchema;
 
 use self::decision::{Decision, Screened, Wish, decide};
 use self::options::{check_password, counted_query, destination};
-use self::outcome::{count, explained, found_in, refuse};
+use self::outcome::{blocked, count, explained, found_in, refuse};
 use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
@@ -254,7 +255,7 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let is_preview = previewed.is_some() && rest.is_empty();
     let now = UnixMs::from_clock(api.clock.unix_ms());
     let name = percent_decode_str(name).decode_utf8_lossy();
-    let visit = Attempt { api, request, host, name: trim_punctuation(&name), is_preview, now };
+    let visit = Attempt { api, request, host, name: trim_punctuation(&name), rest, is_preview, now };
     let Some(Located { link, tier, .. }) = located else { return Err(visit.miss(&Follow::Missing)) };
     let is_plain_visit = !is_preview && rest.is_empty() && request.method != Method::POST;
     let wish = if is_plain_visit { Wish::Redirect } else { Wish::More };
@@ -266,22 +267,22 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
             Ok(Some(redirect.into_response(HeaderMap::new())))
         }
         Decision::Depends(_) if !is_preview && social::is_wanted(request, &link) => {
-            visit.social_preview(link, tier, rest).await
+            visit.social_preview(link, tier).await
         }
         Decision::Depends(url) => {
+            if visit.skips_password(&link, tier).await? {
+                return visit.after_end(link, tier, &Follow::UsedUp);
+            }
             check_password(api, request, &link, password).await?;
             let url = destination(api, request, url, link.options(), rest, now);
             let url = url.ok_or_else(|| visit.miss(&Follow::Missing))?;
             if is_preview { visit.preview(link, tier, &url).await } else { visit.redirect(link, tier, &url).await }
         }
-        Decision::Blocked => {
-            api.link_metrics.blocked.increment(1);
-            Err(explained(ProblemKind::TargetBlocked))
-        }
-        Decision::Closed => match api.resolve.follow(link, tier, false).await? {
+        Decision::Blocked => Err(blocked(api)),
+        Decision::Closed => match api.resolve.follow(Arc::clone(&link), tier, false).await? {
             // The link's start time has just passed, so try again.
             None | Some(Follow::To { .. }) => Ok(None),
-            Some(missed) => Err(visit.miss(&missed)),
+            Some(missed) => visit.after_end(link, tier, &missed),
         },
     }
 }
@@ -293,6 +294,8 @@ struct Attempt<'a> {
     host: &'a [u8],
     /// The requested name, decoded.
     name: &'a str,
+    /// The path after the link's name.
+    rest: &'a str,
     is_preview: bool,
     now: UnixMs,
 }
@@ -316,9 +319,9 @@ impl Attempt<'_> {
         let may_use_up = is_unlimited || is_deliberate() || is_trusted();
         let uses_up = may_use_up && *method != Method::HEAD;
         let may_be_replay = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
-        let follow = api.resolve.follow(link, tier, uses_up && !may_be_replay).await;
+        let follow = api.resolve.follow(Arc::clone(&link), tier, uses_up && !may_be_replay).await;
         let Some(follow) = follow.inspect_err(|_| count(api, None))? else { return Ok(None) };
-        let Follow::To { link, limited, .. } = follow.clone() else { return Err(self.miss(&follow)) };
+        let Follow::To { limited, .. } = follow else { return self.after_end(link, tier, &follow) };
         if limited && uses_up && may_be_replay {
             let detail = "each visit of this link counts; send the request again without `Early-Data`";
             return Err(Problem::new(ProblemKind::TooEarly, detail));
@@ -343,18 +346,16 @@ impl Attempt<'_> {
 
     /// Shows that the link leads to `url`. `None` if the link has changed.
     async fn preview(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
-        let link = match self.api.resolve.follow(link, tier, false).await? {
-            Some(Follow::To { link, .. }) => link,
-            Some(missed) => return Err(self.miss(&missed)),
-            None => return Ok(None),
-        };
+        match self.api.resolve.follow(Arc::clone(&link), tier, false).await? {
+            Some(Follow::To { .. }) => Ok(Some(self.show_target(&link, url))),
+            Some(missed) => self.after_end(link, tier, &missed),
+            None => Ok(None),
+        }
+    }
+
+    fn show_target(&self, link: &Link, url: &TargetUrl) -> Response {
         if !wants_json(&self.request.headers) {
-            return Ok(Some(message::preview(
-                &self.visitor(),
-                &link,
-                self.api.short_url(link.domain(), self.name),
-                url,
-            )));
+            return message::preview(&self.visitor(), link, self.api.short_url(link.domain(), self.name), url);
         }
         let preview = LinkPreview {
             code: self.name.to_owned(),
@@ -363,7 +364,7 @@ impl Attempt<'_> {
             created_at: link.created_at.to_string(),
             expires_at: link.content.as_ref().and_then(|content| content.expires_at).map(|expiry| expiry.to_string()),
         };
-        Ok(Some(Json(preview).into_response()))
+        Json(preview).into_response()
     }
 
     fn visitor(&self) -> Visitor<'_> {

@@ -149,9 +149,11 @@ pub(crate) async fn update_link(
 ) -> Result<Response, Problem> {
     let sender = authenticated.permit()?;
     let request = ChangeRequest { expected: expected(&headers), ..body.validate()? };
+    let moves_expiry = request.change.expires_at.is_some();
     let updated = api.links.update(&code, request, &sender).await.map_err(|error| refused(error, sender.caller))?;
     let mut link = LinkResponse::new(&api, &updated);
     link.visits = link.visits.filter(|_| sender.caller.scopes.allow(Scope::LinksRead));
+    link.warning = updated.content_or_blank().warning_on_expiry().filter(|_| moves_expiry);
     Ok((etag(&updated), Json(link)).into_response())
 }
 

@@ -68,6 +68,11 @@ pub struct CreateLinkRequest {
     /// When the link expires, RFC 3339 with a time zone.
     #[schema(format = DateTime, example = "2030-01-31T12:00:00Z")]
     pub(crate) expires_at: Option<String>,
+    /// Where visitors go once the link has expired or is used up. They need no password for that. With this field,
+    /// `expires_at` can be in the past.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(example = json!(null))]
+    expired_url: Option<String>,
     /// How often the link can be followed.
     #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
     max_visits: Option<u64>,
@@ -163,12 +168,14 @@ impl CreateLinkRequest {
             rules,
             redirect_status,
             social,
+            expired_url,
         } = change;
         Self {
             url: url.flatten().unwrap_or_default(),
             alias,
             other_names,
             expires_at: expires_at.flatten(),
+            expired_url: expired_url.flatten(),
             max_visits: max_visits.flatten(),
             title: title.flatten(),
             notes: notes.flatten(),
@@ -298,6 +305,7 @@ impl CreateLinkRequest {
             forward_path: self.forward_path.unwrap_or_default(),
             rules: validate_rules(self.rules.take())?,
             redirect_status: parse_number("redirect_status", self.redirect_status)?,
+            expired_url: expired_url(self.expired_url.take())?,
             social: match self.social.take() {
                 Some(social) => social.validate()?.applied_to(SocialPreview::NONE),
                 None => SocialPreview::NONE,
@@ -326,6 +334,7 @@ impl CreateLinkRequest {
             rules,
             redirect_status,
             social,
+            expired_url,
             reuse: _,
             restore,
             mode: _,
@@ -336,6 +345,7 @@ impl CreateLinkRequest {
         let refused = |field: &str, detail: &str| Err(Problem::field(ProblemKind::InvalidField, field, detail));
         let is_erased = url.is_empty()
             && expires_at.is_none()
+            && expired_url.is_none()
             && max_visits.is_none()
             && title.is_none()
             && notes.is_none()
@@ -359,8 +369,7 @@ impl CreateLinkRequest {
             return refused("restore.password_hash", "use a hash from an export of Stint, or set `password` instead");
         }
         if restore.former_codes.is_some() && alias.is_none() {
-            let detail = "`former_codes` are only possible with an `alias`; set that as well";
-            return refused("restore.former_codes", detail);
+            return refused("restore.former_codes", "`former_codes` are only possible with an `alias`; set that too");
         }
         if restore.drawn_code.is_some() && alias.is_none() {
             return refused("restore.drawn_code", "a `drawn_code` is only possible with an `alias`; set that as well");
@@ -384,6 +393,11 @@ impl DisabledBody {
         };
         Disabled::new(is_legal, self.reason).map_err(|error| refused("disabled.reason", error.to_string()))
     }
+}
+
+fn expired_url(given: Option<String>) -> Result<Option<TargetUrl>, Problem> {
+    let parse = |url: String| url.parse().map_err(Problem::from);
+    given.map(parse).transpose().map_err(|problem| Problem::field(problem.kind(), "expired_url", problem.detail()))
 }
 
 fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {

@@ -51,6 +51,7 @@ fn shared_fields(fields: &LinkFields) -> Value {
         "notes": fields.notes,
         "tags": fields.tags,
         "expires_at": fields.expires_at,
+        "expired_url": fields.expired_url,
         "max_visits": fields.max_visits,
         "redirect_status": fields.redirect_status,
         "social": without_nulls(social),

@@ -107,6 +107,8 @@ pub struct LinkChange {
     pub url: Option<TargetUrl>,
     /// The new expiry. An inner `None` removes it.
     pub expires_at: Option<Option<UnixMs>>,
+    /// Where visitors go after the end. An inner `None` removes it.
+    pub expired_url: Option<Option<TargetUrl>>,
     /// The new limit. An inner `None` removes it. If there was a limit before, its count of visits continues.
     pub max_visits: Option<Option<i64>>,
     /// The new title. An inner `None` removes it.
@@ -251,12 +253,14 @@ impl LinkChange {
                 rules,
                 redirect_status,
                 social,
+                expired_url,
             } = options;
             set(valid_from, self.valid_from);
             set(password_hash, self.password_hash);
             set(forward_query, self.forward_query);
             set(forward_path, self.forward_path);
             set(rules, self.rules);
+            set(expired_url, self.expired_url);
             set(redirect_status, self.redirect_status);
             *social = self.social.applied_to(std::mem::take(social));
         });
@@ -279,12 +283,14 @@ impl LinkChange {
             rules,
             redirect_status,
             social,
+            expired_url,
             by_admin: _,
         } = self;
         let fields = [
             ("password", password_hash.is_some()),
             ("url", url.is_some()),
             ("expires_at", expires_at.is_some()),
+            ("expired_url", expired_url.is_some()),
             ("max_visits", max_visits.is_some()),
             ("title", title.is_some()),
             ("notes", notes.is_some()),

@@ -1,13 +1,14 @@
-//! The confirmation page for disabling, deleting or handing over links, and for changing more links than were ticked.
-//! It also asks for a missing tag.
+//! The confirmation page for disabling, ending, deleting or handing over links, and for changing more links than were
+//! ticked. It also asks for a missing tag.
 
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::Response;
 use stint_api::http::error::Problem;
-use stint_api::http::html::format::{number, time};
+use stint_api::http::html::format::{number, sentence, time};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
+use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 
 use super::selection::{LastDeletion, name_of};
@@ -31,6 +32,9 @@ struct AskPage {
     /// The teams that can get the links.
     teams: Vec<String>,
     last_deletion: Option<LastDeletion>,
+    zone: Zone,
+    /// What is wrong with the end that the user has entered.
+    mistake: Option<String>,
     back: String,
 }
 
@@ -39,6 +43,8 @@ pub(super) async fn ask(
     session: &Session,
     form: ActionForm,
     last_deletion: Option<LastDeletion>,
+    zone: Zone,
+    mistake: Option<Problem>,
 ) -> Result<Response, Problem> {
     let mut names = Vec::new();
     for code in form.code.iter().take(if form.all.is_some() { NAMED } else { usize::MAX }) {
@@ -51,7 +57,9 @@ pub(super) async fn ask(
     let layout = Layout::new(api, Some(session), Section::Links);
     let count = if form.code.len() == 1 { "this link".to_owned() } else { links(form.code.len() as u64) };
     let (has_more, back) = (names.len() < form.code.len(), form.back(api));
-    Ok(page(StatusCode::OK, &AskPage { layout, names, count, has_more, form, teams, last_deletion, back }))
+    let status = mistake.as_ref().map_or(StatusCode::OK, |mistake| mistake.kind().status());
+    let mistake = mistake.map(|mistake| sentence(mistake.detail()));
+    Ok(page(status, &AskPage { layout, names, count, has_more, form, teams, last_deletion, zone, mistake, back }))
 }
 
 impl LastDeletion {

@@ -13,7 +13,7 @@ use stint_model::ports::change_feed::FeedPosition;
 
 /// The first byte of a value. A new format gets another number, because one Redis may contain both while nodes are
 /// upgraded.
-pub(super) const FORMAT: u8 = 5;
+pub(super) const FORMAT: u8 = 6;
 const MIN_VERSION: u8 = 0;
 const LINK: u8 = 1;
 const KEY: u8 = 2;
@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn the_bytes_of_a_link_change_only_together_with_the_format() {
         // Add a line for a new format, but never change one.
-        let formats = [(3, "a249c1e283f15a01"), (4, "7b66c279dc143334"), (5, "6bf885a849c7b08e")];
+        let formats = [(3, "a249c1e283f15a01"), (4, "7b66c279dc143334"), (5, "6bf885a849c7b08e"), (6, "HASH")];
         let hash = hex::encode(&Sha256::digest(pack(&full(), Vec::new()))[..8]);
         assert_eq!(formats.last(), Some(&(FORMAT, hash.as_str())), "raise FORMAT, and add its line");
         assert!(formats.is_sorted_by(|older, newer| older.0 < newer.0));

@@ -69,7 +69,16 @@ pub(super) fn destination(
     rest: &str,
     now: UnixMs,
 ) -> Option<TargetUrl> {
-    let url = by_rules(api, request, options, now).unwrap_or(url);
+    with_request(request, by_rules(api, request, options, now).unwrap_or(url), options, rest)
+}
+
+/// Appends `rest` to a target, and the request's query if the link passes that on.
+pub(super) fn with_request(
+    request: &Parts,
+    url: &TargetUrl,
+    options: &RedirectOptions,
+    rest: &str,
+) -> Option<TargetUrl> {
     let query = if options.forward_query { request.uri.query().unwrap_or_default() } else { "" };
     if rest.is_empty() && query.is_empty() {
         return Some(url.clone());
@@ -80,10 +89,11 @@ pub(super) fn destination(
     forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter) && !is_scan_marker(parameter)))
 }
 
-/// The query from which the statistics read the UTM parameters of a visitor who is sent to `url`. If a rule's target
+/// The query from which the statistics read the UTM parameters of a visitor who is sent to `url`. If another target
 /// has no `utm_campaign`, the main target's parameters are appended as defaults: the first value of a name wins.
 pub(super) fn counted_query<'a>(link: &Link, url: &'a TargetUrl) -> Cow<'a, str> {
-    if link.options().rules.is_empty() || url.query().split('&').any(|it| it.starts_with("utm_campaign=")) {
+    let has_one_target = link.options().rules.is_empty() && link.options().expired_url.is_none();
+    if has_one_target || url.query().split('&').any(|it| it.starts_with("utm_campaign=")) {
         return url.query().into();
     }
     let parameters = [url, &link.content_or_blank().url].into_iter().flat_map(|url| url.query().split('&'));

@@ -58,6 +58,12 @@ pub(super) fn refuse(missed: &Follow, path: &str) -> Problem {
     }
 }
 
+/// Counts a visit of a link that leads to a blocked domain, and returns its problem.
+pub(super) fn blocked(api: &Api) -> Problem {
+    api.link_metrics.blocked.increment(1);
+    explained(ProblemKind::TargetBlocked)
+}
+
 /// A problem whose detail is its general explanation.
 pub(super) fn explained(kind: ProblemKind) -> Problem {
     Problem::new(kind, kind.explanation().trim())

@@ -73,17 +73,13 @@ pub(super) fn vary_by_agent(response: &mut Response) {
 }
 
 impl Attempt<'_> {
-    /// Renders the Open Graph page for a crawler. `rest` is the path after the link's name. `None` if the link has
-    /// changed meanwhile.
-    pub(super) async fn social_preview(
-        &self,
-        link: Arc<Link>,
-        tier: Tier,
-        rest: &str,
-    ) -> Result<Option<Response>, Problem> {
-        let follow = self.api.resolve.follow(link, tier, false).await.inspect_err(|_| count(self.api, None))?;
+    /// Renders the Open Graph page for a crawler. `None` if the link has changed meanwhile.
+    pub(super) async fn social_preview(&self, link: Arc<Link>, tier: Tier) -> Result<Option<Response>, Problem> {
+        let rest = self.rest;
+        let follow =
+            self.api.resolve.follow(Arc::clone(&link), tier, false).await.inspect_err(|_| count(self.api, None))?;
         let Some(follow) = follow else { return Ok(None) };
-        let Follow::To { link, .. } = &follow else { return Err(self.miss(&follow)) };
+        let Follow::To { link, .. } = &follow else { return self.after_end(link, tier, &follow) };
         count(self.api, Some(&follow));
         self.record(Target::Link(Arc::clone(link)), link.content_or_blank().url.query());
 

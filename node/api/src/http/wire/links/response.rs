@@ -50,6 +50,9 @@ pub(crate) struct LinkResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     valid_from: Option<String>,
+    /// Where visitors go once it has expired or is used up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expired_url: Option<String>,
     /// True if visitors need a password.
     #[serde(skip_serializing_if = "Option::is_none")]
     has_password: Option<bool>,
@@ -88,14 +91,25 @@ pub(crate) struct LinkResponse {
     /// True for a deleted link, whose URL, title, notes and tags are erased. Otherwise left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     deleted: Option<bool>,
+    /// Only after a change of `expires_at`: says that a rule keeps everybody from the target anyway.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) warning: Option<String>,
 }
 
 impl LinkResponse {
     /// The link as clients see it. Of a deleted link, only its code is left.
     pub(crate) fn new(api: &Api, link: &Link) -> Self {
         let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = link.content_or_blank();
-        let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules, redirect_status, social } =
-            &**options;
+        let RedirectOptions {
+            valid_from,
+            password_hash,
+            forward_query,
+            forward_path,
+            rules,
+            redirect_status,
+            social,
+            expired_url,
+        } = &**options;
         let code = api.code(link);
         Self {
             short_url: api.short_url(link.domain(), &code),
@@ -112,6 +126,7 @@ impl LinkResponse {
             tags: tags.iter().map(str::to_owned).collect(),
             disabled: disabled.as_ref().map(DisabledBody::new),
             valid_from: valid_from.map(|moment| moment.to_string()),
+            expired_url: expired_url.as_ref().map(ToString::to_string),
             has_password: password_hash.as_ref().map(|_| true),
             password_hash: None,
             forward_query: forward_query.then_some(true),
@@ -125,6 +140,7 @@ impl LinkResponse {
             version: link.version,
             drawn_code: (link.alias.is_some() || link.domain().is_some()).then(|| api.code_of(link.key, None)),
             deleted: link.content.is_none().then_some(true),
+            warning: None,
         }
     }
 }

@@ -8,7 +8,7 @@ use stint_model::ports::link_store::{Expected, LinkChange};
 use stint_service::links::ChangeRequest;
 use utoipa::ToSchema;
 
-use super::{DisabledBody, SocialBody, other_names, parse_number, tags, visits};
+use super::{DisabledBody, SocialBody, expired_url, other_names, parse_number, tags, visits};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{double_option, parse_optional};
 use crate::http::wire::rules::{self, RuleBody};
@@ -26,6 +26,9 @@ pub struct UpdateLinkRequest {
     #[serde(default, deserialize_with = "double_option")]
     #[schema(format = DateTime)]
     pub expires_at: Option<Option<String>>,
+    /// Where visitors go once the link has expired or is used up. Null removes it.
+    #[serde(default, deserialize_with = "double_option")]
+    pub expired_url: Option<Option<String>>,
     /// The new visit limit. Earlier visits still count. Null removes the limit, and the number of visits.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
@@ -84,6 +87,7 @@ impl UpdateLinkRequest {
         let change = LinkChange {
             url: self.url.map(target).transpose()?,
             expires_at: self.expires_at.map(|given| parse_optional("expires_at", given)).transpose()?,
+            expired_url: self.expired_url.map(expired_url).transpose()?,
             max_visits: self.max_visits.map(|given| given.map(visits).transpose()).transpose()?,
             title: self.title.map(|given| parse_optional("title", given)).transpose()?,
             notes: self.notes.map(|given| parse_optional("notes", given)).transpose()?,

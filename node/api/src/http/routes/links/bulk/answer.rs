@@ -64,6 +64,9 @@ pub(crate) struct BulkResult {
     /// The row's names that the link lacks and doesn't get, such as `128.0` for the link `128`.
     #[serde(skip_serializing_if = "Option::is_none")]
     ignored_names: Option<Vec<String>>,
+    /// After a change of `expires_at`: says that a rule keeps everybody from the target anyway.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
     /// Why no link was created. If there is also a `code`, the link was updated, but didn't get the row's new names.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<ProblemBody>,
@@ -137,8 +140,16 @@ impl BulkResult {
     }
 
     fn of_link(index: usize, Answer { status, code, short_url, change, problem: _ }: Answer) -> Self {
-        let Change { changed, was_deleted, differences, kept, ignored_names, last_changed_at, last_changed_by } =
-            change;
+        let Change {
+            changed,
+            was_deleted,
+            differences,
+            kept,
+            ignored_names,
+            last_changed_at,
+            last_changed_by,
+            warning,
+        } = change;
         Self {
             index,
             status,
@@ -151,6 +162,7 @@ impl BulkResult {
             last_changed_by,
             kept: unless_empty(kept),
             ignored_names: unless_empty(ignored_names),
+            warning,
             problem: None,
         }
     }
