@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::support::fleet::on_both_databases;
-use crate::support::{Browser, Program, TestNode, eventually, last_line, run_client};
+use crate::support::{Browser, Program, TestNode, eventually, run_client};
 
 const OFFER: &str = "https://example.com/offer";
 const OVER: &str = "https://over.example/closed";
@@ -75,7 +75,7 @@ async fn the_api_the_command_and_a_table_end_and_extend_an_offer_or_name_the_rul
     let client = node.client();
     let run = async |arguments: &[&str]| {
         let output = run_client(&node, arguments).await;
-        last_line(&output, 0);
+        assert!(output.status.success(), "{output:?}");
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
     // Returns what the interface has said.

@@ -44,8 +44,8 @@ async fn every_setting_of_a_namespace_has_a_flag_and_stays_exact() {
     }
     let table = printed(&node, "namespaces list").await;
     let rows: Vec<_> = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
-    assert_eq!(rows[0], "NAME ORDERED START MAX STRIDE OFFSET QUOTA FLOOR LEFT REMAINDER PAUSED KIND");
-    assert_eq!(rows[3], "small false 1 9007199254740991 1 0 - 500 9007199254740492 0 false counter");
+    assert_eq!(rows[0], "NAME ORDERED START MAX STRIDE OFFSET QUOTA FLOOR LEFT REMAINDER PAUSED KIND RETIRED");
+    assert_eq!(rows[3], "small false 1 9007199254740991 1 0 - 500 9007199254740492 0 false counter false");
     let lines = printed(&node, "namespaces list --json").await;
     let names: Vec<_> =
         lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["name"].clone()).collect();

@@ -127,7 +127,8 @@ async fn a_bulk_request_under_one_idempotency_key_can_be_repeated_as_a_whole_unt
 
 #[tokio::test]
 async fn without_a_key_each_address_behind_the_proxy_has_its_own_allowance() {
-    let limits = [("http.limits.anonymous", THREE), ("http.trusted_proxies", "127.0.0.0/8")];
+    let limits =
+        [("http.limits.anonymous", THREE), ("http.trusted_proxies", "127.0.0.0/8"), ("auth.anonymous_create", "true")];
     let node = TestNode::start_with(&limits).await;
     let visitor = node.visitor();
     for n in 0..3 {
@@ -146,7 +147,7 @@ async fn without_a_key_each_address_behind_the_proxy_has_its_own_allowance() {
 
 #[tokio::test]
 async fn without_a_trusted_proxy_clients_can_not_choose_their_address() {
-    let node = TestNode::start_with(&[("http.limits.anonymous", "1/1h")]).await;
+    let node = TestNode::start_with(&[("http.limits.anonymous", "1/1h"), ("auth.anonymous_create", "true")]).await;
     assert_eq!(create_from(&node.visitor(), "192.0.2.1", 1).await.status, 201);
     create_from(&node.visitor(), "192.0.2.2", 2).await.problem(429, "rate-limited");
 }

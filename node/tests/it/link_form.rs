@@ -284,9 +284,7 @@ async fn a_group_is_folded_until_it_has_a_value_or_an_error() {
         ("rule_devices", "android", "rules", "Android"),
         ("forward_path", "on", "redirect", "Passes on a longer path"),
     ] {
-        let page = browser
-            .submit("/ui/shorten", &[("more", "options"), (field, value), ("expired_url", ""), ("rule_url", "")])
-            .await;
+        let page = browser.submit("/ui/shorten", &[("more", "options"), (field, value), ("rule_url", "")]).await;
         assert_eq!(open(page.text()), [group]);
         assert!(page.text().contains(&format!(">{heading}</span></summary>")), "{heading} in {page:?}");
     }

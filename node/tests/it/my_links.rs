@@ -84,7 +84,8 @@ async fn a_link_is_edited_on_its_page_and_mistakes_are_explained_there() {
     assert_eq!(wrong.status, 422);
     assert!(wrong.text().contains("aria-invalid=\"true\"") && wrong.text().contains("value=\"a, b\""), "{wrong:?}");
     assert_eq!(client.get("/api/v1/links/menu").await.json(), before, "nothing was changed");
-    let saved = browser.submit("/ui/links/menu/save", &fields("https://example.com/new", "2999-01-31")).await;
+    let with_time = [&fields("https://example.com/new", "2999-01-31")[..], &[("expires_time", "12:00")]].concat();
+    let saved = browser.submit("/ui/links/menu/save", &with_time).await;
     assert_eq!((saved.status.as_u16(), saved.header("location")), (303, "/ui/links/menu/settings#done"));
     let after = client.get("/api/v1/links/menu").await.json();
     assert_eq!((&after["url"], &after["tags"]), (&json!("https://example.com/new"), &json!(["a", "b"])));

@@ -106,7 +106,7 @@ async fn a_visitor_over_a_rate_limit_is_refused_before_the_form_arrives() {
     let node = TestNode::start_with(&[("http.limits.follow", "1/1h"), ("http.limits.anonymous", "1/1h")]).await;
     let code = create(&node.visitor(), "https://example.com/").await;
     node.visitor().location(&code).await;
-    for path in ["/", "/anything", "/ui/report", &format!("/api/v1/links/{code}/reports")] {
+    for path in ["/ui/shorten", "/anything", "/ui/report", &format!("/api/v1/links/{code}/reports")] {
         let mut status = [0; 12];
         let mut form = unfinished_forms(&node.node.address.to_string(), path, 1, 100).await.remove(0);
         form.read_exact(&mut status).await.unwrap();

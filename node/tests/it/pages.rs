@@ -23,7 +23,7 @@ async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
         assert_eq!(refused.header("set-cookie"), "");
     }
     let unsaved = browser.submit("/ui/shorten", &[("url", "https://example.com/")]).await;
-    assert_eq!(unsaved.header("location"), "/login?next=%2F&unsaved=yes");
+    assert_eq!(unsaved.header("location"), "/login?next=%2Fui%2Fshorten&unsaved=yes");
 
     let entered = browser.submit("/login", &[("key", &node.key)]).await;
     assert_eq!((entered.status.as_u16(), entered.header("location")), (303, "/"));
@@ -68,7 +68,9 @@ async fn a_form_on_another_site_changes_nothing() {
     ];
     let fields = [("url", "https://example.com/")];
     for header in foreign {
-        for (browser, path) in [(&visitor, "/"), (&signed_in, "/"), (&visitor, "/login"), (&signed_in, "/logout")] {
+        for (browser, path) in
+            [(&visitor, "/ui/shorten"), (&signed_in, "/ui/shorten"), (&visitor, "/login"), (&signed_in, "/logout")]
+        {
             let refused = browser.send(path, &[header], &fields).await;
             assert_eq!(refused.status, 403, "{path}, {header:?}: {refused:?}");
         }

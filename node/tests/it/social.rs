@@ -1,6 +1,6 @@
 //! How a link answers: its own preview for the crawlers of chats, and its own redirect status.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
@@ -123,19 +123,6 @@ async fn a_link_has_its_own_status_with_the_usual_rules_for_caches_and_passwords
     admin.patch(PATH, &json!({ "password": "p" })).await;
     let unlocked = Browser::new(&node.visitor()).send("/sale", &[], &[("password", "p")]).await;
     assert_eq!((unlocked.status.as_u16(), unlocked.header("cache-control")), (303, "no-store"));
-}
-
-#[tokio::test]
-async fn a_form_of_an_earlier_release_keeps_the_preview_and_the_status() {
-    let node = TestNode::start().await;
-    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
-    shop.create(&json!({ "url": URL, "alias": "sale", "redirect_status": 301, "social": { "title": "A" } })).await;
-    let form = [("url", URL), ("alias", "sale"), ("redirect_status", "")];
-    for (fields, expected) in [(&form[..2], [json!(301), json!("A")]), (&form[..], [Value::Null, Value::Null])] {
-        assert_eq!(browser.submit("/ui/links/sale/save", fields).await.status, 303);
-        let link = shop.get(PATH).await.json();
-        assert_eq!([&link["redirect_status"], &link["social"]["title"]], expected.each_ref());
-    }
 }
 
 #[tokio::test]

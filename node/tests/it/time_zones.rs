@@ -41,7 +41,7 @@ async fn a_time_in_an_unknown_zone_is_refused() {
     let without_times = [("url", "https://example.com/"), ("alias", "plain"), ("zone", "Mars/Olympus")];
     assert_eq!(browser.submit("/ui/shorten", &without_times).await.status, 303);
     for zone in ["Mars/Olympus", "Etc/Unknown"] {
-        for path in ["/ui/new", "/ui/links/plain/settings"] {
+        for path in ["/ui/shorten", "/ui/links/plain/save"] {
             let page = browser.submit(path, &form_in(zone)).await;
             assert!(page.status == 422 && page.text().contains(ADVICE) && page.text().contains("09:00"), "{page:?}");
         }

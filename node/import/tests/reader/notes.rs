@@ -91,7 +91,7 @@ fn other_rows_above_the_first_link_raise_no_question() {
         format!("Name,Page/File,Front end\ndesk,{URL},web\n"),
         format!("# Ask Ida for the password\ndesk\t{URL}\tweb\n"),
         format!("# Our spring links\ndesk\t{URL}\tweb\n"),
-        format!("desk,{URL},new\nrota,tbd,secret\nhelp,{URL},old\n"),
+        format!("desk,{URL},new\nhelp,{URL},old\nrota,tbd,secret\n"),
     ] {
         assert_eq!(read_with(&file, &numbered(&[])).err(), None, "{file}");
     }

@@ -250,7 +250,7 @@ mod tests {
         };
         let (blank, first, second) = (LinkContent::blank(), with("$argon2$first"), with("$argon2$second"));
         for (old, new, count, what) in
-            [(blank, &first, 16, "set"), (&first, &second, 1, "changed"), (&second, blank, 16, "removed")]
+            [(blank, &first, 17, "set"), (&first, &second, 1, "changed"), (&second, blank, 17, "removed")]
         {
             let changes = FieldChange::between(old, new);
             assert_eq!(changes.len(), count, "{changes:?}");

@@ -99,7 +99,7 @@ async fn stalled_connections(address: &str, key: &str) -> Vec<tokio::net::TcpStr
     let get = |path: &str| format!("GET {path} HTTP/1.1\r\nHost: a\r\nX-Api-Key: {key}\r\n\r\n");
     let head = format!("POST /api/v1/links HTTP/1.1\r\nHost: a\r\nX-Api-Key: {key}\r\n");
     let body = format!("Content-Type: application/json\r\nContent-Length: 262144\r\n\r\n{}", "\"".repeat(262_000));
-    let mut connections = unfinished_forms(address, "/", 100, 256 << 10).await;
+    let mut connections = unfinished_forms(address, "/ui/shorten", 100, 256 << 10).await;
     for (request, count) in [(get("/api/v1/links?limit=1000"), 8), (get("/openapi.json"), 50), (head + &body, 100)] {
         connections.extend(in_parallel(8, 0..count, |_| begin(address, &request)).await);
     }

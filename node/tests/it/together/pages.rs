@@ -15,7 +15,7 @@ struct Form(BTreeMap<String, String>);
 
 impl Form {
     fn on(page: &Response) -> Self {
-        let form = page.text().split("/edit\" class=\"flow\"").nth(1).unwrap().split("</form>").next().unwrap();
+        let form = page.text().split("/save\" class=\"flow\"").nth(1).unwrap().split("</form>").next().unwrap();
         let fields = form.split("<input ").skip(1).filter_map(|input| {
             let input = input.split('>').next()?;
             let attribute = |name: &str| input.split(&format!("{name}=\"")).nth(1)?.split('"').next();

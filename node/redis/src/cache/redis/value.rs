@@ -127,7 +127,8 @@ mod tests {
     #[test]
     fn the_bytes_of_a_link_change_only_together_with_the_format() {
         // Add a line for a new format, but never change one.
-        let formats = [(3, "a249c1e283f15a01"), (4, "7b66c279dc143334"), (5, "6bf885a849c7b08e"), (6, "HASH")];
+        let formats =
+            [(3, "a249c1e283f15a01"), (4, "7b66c279dc143334"), (5, "6bf885a849c7b08e"), (6, "900027a09fe5d0cc")];
         let hash = hex::encode(&Sha256::digest(pack(&full(), Vec::new()))[..8]);
         assert_eq!(formats.last(), Some(&(FORMAT, hash.as_str())), "raise FORMAT, and add its line");
         assert!(formats.is_sorted_by(|older, newer| older.0 < newer.0));
