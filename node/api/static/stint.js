@@ -2,6 +2,8 @@
 //
 //   <button data-copy="text">                  copies the text
 //   <form data-inline>                         is submitted without loading the page again
+//   <form method="post">                       ignores a second press until the next page is there
+//   <form data-opens-link>                     does so too, but for 20 seconds at most, because the target may be a download
 //   <form data-busy="text">                    shows the text on the pressed button until the next page is there
 //   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
@@ -119,6 +121,20 @@ document.addEventListener("submit", ({ target, submitter }) => {
   status.textContent = submitter.textContent = target.dataset.busy;
   // "Back" shows this page as it was left.
   addEventListener("pagehide", () => submitter.replaceChildren(label), { once: true });
+});
+
+// A second press would act twice, and cancel the first answer, which may have a new API key or a link's only visit.
+// On the window, this runs after the listeners that ask first or send the form themselves.
+addEventListener("submit", (event) => {
+  const form = event.target;
+  if (event.defaultPrevented || !form.matches("[method=post], [data-opens-link]")) return;
+  if (form.hasAttribute("aria-busy")) return event.preventDefault();
+  form.setAttribute("aria-busy", "true");
+  const allow = () => form.removeAttribute("aria-busy");
+  // The page is still there after "Back" or "Stop".
+  addEventListener("pagehide", allow, { once: true });
+  globalThis.navigation?.addEventListener("navigateerror", allow, { once: true });
+  if (form.matches("[data-opens-link]")) setTimeout(allow, 20_000);
 });
 
 document.addEventListener("change", ({ target }) => {

@@ -19,7 +19,7 @@ use stint_model::domain::person::{Person, Rank};
 use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
 use super::guesser::Guesser;
-use super::login::continue_session;
+use super::login::set_session;
 use super::people::{refusal_status, title};
 
 /// The page says "Saved" if its address ends like this.
@@ -85,7 +85,10 @@ async fn change_password(
     let shown = AccountPage::new(&api, &session)?;
     guesser.admit(&api)?;
     let refused = match api.people.change_password(&session.identity, guesser.client, &form.old, &form.new).await {
-        Ok(credential) => return Ok(continue_session(&api, &session, &credential, SAVED)),
+        Ok(credential) => {
+            let sealed = api.sessions.begin(&credential, "", session.end, None);
+            return Ok(set_session(&api, &sealed, session.end, SAVED));
+        }
         Err(PeopleError::WrongPassword) => {
             guesser.note_password(&api).await?;
             AccountPage { is_old_wrong: true, ..shown }

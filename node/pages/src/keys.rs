@@ -23,6 +23,7 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::Person;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
+use stint_service::keys::NewEnd;
 use stint_service::keys::of_teams::{TeamKeyError, may_give, version};
 
 const PATH: &str = "/ui/keys";
@@ -59,7 +60,10 @@ struct KeysPage {
 struct KeyPage {
     layout: Layout,
     key: KeyRow,
+    /// The last day that the successor inherits, if any.
+    own_last_day: Option<String>,
     until: String,
+    is_endless: bool,
     until_error: Option<&'static str>,
     /// The error message if somebody has changed the API key since the form was opened.
     stale: Option<String>,
@@ -90,6 +94,8 @@ struct ActionForm {
     seen: Option<i64>,
     #[serde(default)]
     until: String,
+    /// Set if the successor shall have no end.
+    never: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -142,30 +148,30 @@ async fn act(
     CheckedForm { session, form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
     let (by, id) = (session.permit()?, key_id(number)?);
-    match (form.action, expiry(&api, &form.until)) {
-        (Action::Revoke, _) => {
-            let record = api.keys.revoke_in_team(&by, id).await?;
-            Ok(Note::saying(format!("The API key “{}” is revoked.", record.name)).send_to(&api, &session, PATH))
-        }
-        (Action::Rotate, Ok(expires_at)) => {
-            let (key, record) = match api.keys.rotate_in_team(&by, id, form.seen, expires_at).await {
-                Err(error @ TeamKeyError::Stale) => {
-                    let (shown, stale) = (KeyPage::load(&api, &session, id).await?, Some(sentence(&error.to_string())));
-                    return Ok(page(StatusCode::CONFLICT, &KeyPage { until: form.until, stale, ..shown }));
-                }
-                rotated => rotated?,
-            };
-            let text = format!("This is the new API key “{}”. The old one stops working within a day.", record.name);
-            Ok(reveal(&api, &session, text, &key))
-        }
-        (Action::Rotate, Err(error)) => {
-            let shown = KeyPage::load(&api, &session, id).await?;
-            Ok(page(
-                StatusCode::UNPROCESSABLE_ENTITY,
-                &KeyPage { until: form.until, until_error: Some(error), ..shown },
-            ))
-        }
+    if matches!(form.action, Action::Revoke) {
+        let record = api.keys.revoke_in_team(&by, id).await?;
+        return Ok(Note::saying(format!("The API key “{}” is revoked.", record.name)).send_to(&api, &session, PATH));
     }
+    let end = match (expiry(&api, &form.until), &form.never) {
+        (Ok(Some(_)), Some(_)) => Err("Either choose a day, or tick the box below."),
+        (Ok(None), Some(_)) => Ok(NewEnd::Never),
+        (until, _) => until.map(|until| until.map_or(NewEnd::Same, NewEnd::At)),
+    };
+    let (status, until_error, stale) = match end {
+        Err(error) => (StatusCode::UNPROCESSABLE_ENTITY, Some(error), None),
+        Ok(end) => match api.keys.rotate_in_team(&by, id, form.seen, end).await {
+            Err(error @ TeamKeyError::Stale) => (StatusCode::CONFLICT, None, Some(sentence(&error.to_string()))),
+            rotated => {
+                let (key, KeyRecord { name, expires_at, .. }) = rotated?;
+                let end = expires_at.map_or_else(|| "has no end".to_owned(), |end| format!("works until {}", day(end)));
+                let text =
+                    format!("This is the new API key “{name}”. It {end}. The old one stops working within a day.");
+                return Ok(reveal(&api, &session, text, &key));
+            }
+        },
+    };
+    let shown = KeyPage::load(&api, &session, id).await?;
+    Ok(page(status, &KeyPage { until: form.until, is_endless: form.never.is_some(), until_error, stale, ..shown }))
 }
 
 fn reveal(api: &Api, session: &Session, text: String, key: &ApiKey) -> Response {
@@ -201,11 +207,12 @@ impl KeysPage {
 impl KeyPage {
     async fn load(api: &Api, session: &Session, id: i64) -> Result<Self, Problem> {
         let key = api.keys.find_in_team(&session.permit()?, id).await?;
-        let key = KeyRow::with_maker(key, &visible_people(api, session).await?);
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::People),
-            key,
+            own_last_day: key.own_expires_at.map(day),
+            key: KeyRow::with_maker(key, &visible_people(api, session).await?),
             until: String::new(),
+            is_endless: false,
             until_error: None,
             stale: None,
         })

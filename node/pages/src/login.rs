@@ -12,11 +12,12 @@ use serde::Deserialize;
 use stint_api::http::account;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::Query;
-use stint_api::http::html::form::{SMALL_FORM, check_token, parse_fields, read_fields, refuse_other_sites};
+use stint_api::http::html::form::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
 use stint_api::http::html::format::{day, sentence};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::cookie;
 use stint_api::http::html::session::Session;
+use stint_api::http::html::token::Token;
 use stint_api::http::sessions::Ticket;
 use stint_api::http::state::{Api, IdApi};
 use stint_model::domain::access::ApiKeyHash;
@@ -174,7 +175,8 @@ async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Reque
         let key = ApiKeyHash::of(key.trim());
         if let Some(identity) = api.callers.identify(key).await? {
             let end = now(api).plus(SESSION_LIFETIME);
-            return Ok(set_session(api, &Credential::key(key), identity.name.as_str(), end, &local(&next)));
+            let sealed = api.sessions.begin(&Credential::key(key), identity.name.as_str(), end, None);
+            return Ok(set_session(api, &sealed, end, &next));
         }
         api.failed_sign_ins.wrong_key.increment(1);
         ended = why_ended(&site, key).await;
@@ -193,26 +195,27 @@ async fn sign_out(
     let (api, (parts, body)) = (&site.api, request.into_parts());
     refuse_other_sites(api, &parts.headers)?;
     if let Some(session) = session {
-        check_token(&read_fields(api, &parts.headers, body, SMALL_FORM).await?, &session)?;
+        Token::read(&read_fields(api, &parts.headers, body, SMALL_FORM).await?)?.check_session(&session)?;
     }
     Ok(go(api, "/", "", 0))
 }
 
 /// Sets a person's session cookie, and redirects to `next` if that is under `/ui/`, or else to `/`.
 pub(super) fn begin_session(api: &IdApi, SignedIn { credential, lifetime }: SignedIn, next: &str) -> Response {
-    set_session(api, &credential, "", now(api).plus(lifetime), &local(next))
+    let end = now(api).plus(lifetime);
+    set_session(api, &api.sessions.begin(&credential, "", end, None), end, next)
 }
 
-/// Replaces the session's credential without extending its expiry, and redirects to `next`.
+/// Replaces the session's credential without extending its expiry, and redirects to `next`. Open forms stay valid.
 pub(super) fn continue_session(api: &IdApi, session: &Session, credential: &Credential, next: &str) -> Response {
-    set_session(api, credential, session.identity.name.as_str(), session.end, &local(next))
+    let sealed = api.sessions.begin(credential, session.identity.name.as_str(), session.end, Some(&session.csrf));
+    set_session(api, &sealed, session.end, next)
 }
 
-fn set_session(api: &IdApi, credential: &Credential, name: &str, end: UnixMs, path: &str) -> Response {
-    let session = api.sessions.begin(credential, name, end);
+pub(super) fn set_session(api: &IdApi, sealed: &str, end: UnixMs, next: &str) -> Response {
     // The cookie may outlast the session by a moment, but not the other way round.
     let seconds = u64::try_from(end.get() - now(api).get()).unwrap_or_default().div_ceil(1000);
-    go(api, path, &session, seconds)
+    go(api, &local(next), sealed, seconds)
 }
 
 fn now(api: &IdApi) -> UnixMs {

@@ -6,18 +6,19 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::Query;
-use stint_api::http::html::form::CheckedForm;
+use stint_api::http::html::form::{CheckedForm, LARGEST_FORM, read_fields, refuse_other_sites};
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::{Note, SealedNote};
 use stint_api::http::html::session::Session;
+use stint_api::http::html::token::Token;
 use stint_api::http::state::Api;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Title;
@@ -34,6 +35,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/teams", get(show).post(create))
         .route("/ui/teams/switch", post(switch))
+        .route("/ui/teams/return", post(switch_back))
         .route("/ui/teams/{id}", get(team::show).post(team::act))
 }
 
@@ -67,6 +69,13 @@ struct SwitchForm {
     team: i64,
     /// The page to open after switching teams.
     next: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Destination {
+    /// The path to which the form was first sent.
+    #[serde(default)]
+    next: String,
 }
 
 async fn show(
@@ -106,6 +115,21 @@ async fn switch(
 ) -> Result<Response, Problem> {
     let credential = api.people.switch(&session.credential, OwnerId(form.team)).await?;
     Ok(continue_session(&api, &session, &credential, form.next.as_deref().unwrap_or("/ui/links")))
+}
+
+/// Switches to the team in which a form was opened, and lets the browser send that form again.
+async fn switch_back(
+    State(api): State<Arc<Api>>,
+    session: Session,
+    Query(Destination { next }): Query<Destination>,
+    request: Request,
+) -> Result<Response, Problem> {
+    let (parts, body) = request.into_parts();
+    refuse_other_sites(&api, &parts.headers)?;
+    let token = Token::read(&read_fields(&api, &parts.headers, body, LARGEST_FORM).await?)?;
+    token.check_session(&session)?;
+    let credential = api.people.switch(&session.credential, token.team.ok_or(PeopleError::NotInTeam)?.id).await?;
+    Ok((StatusCode::TEMPORARY_REDIRECT, continue_session(&api, &session, &credential, &next)).into_response())
 }
 
 impl TeamsPage {

@@ -14,7 +14,7 @@ use stint_model::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
 use stint_model::domain::identity::{Credential, Identity, Namespaces};
 use stint_model::domain::label::Title;
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::domain::person::Person;
+use stint_model::domain::person::{Person, PersonId};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
@@ -46,6 +46,26 @@ pub struct KeySettings {
     /// The ID namespaces that the key may use.
     pub namespaces: Namespaces,
     pub expires_at: Option<UnixMs>,
+}
+
+/// When the successor of a rotated key expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NewEnd {
+    /// When the old key would have, without any rotation.
+    Same,
+    Never,
+    At(UnixMs),
+}
+
+/// Why a key wasn't rotated.
+#[derive(Debug, thiserror::Error)]
+pub enum RotateError {
+    #[error("no API key has this number, or it is revoked")]
+    NotFound,
+    #[error("this key has expired, so give its successor a new end, or `never`")]
+    Expired,
+    #[error(transparent)]
+    Store(#[from] StoreError),
 }
 
 /// Why and since when a key no longer works.
@@ -183,6 +203,14 @@ impl IdentifyCallers {
         removed.or_else(|| self.keys.as_ref()?.ended.get(&hash))
     }
 
+    /// See [`ManageKeys::revoke_admin_keys`].
+    pub(crate) async fn revoke_admin_keys(&self, by: &Identity, maker: PersonId) -> Result<Vec<i64>, StoreError> {
+        match &self.keys {
+            Some(keys) => keys.revoke_admin_keys(by, maker).await,
+            None => Ok(Vec::new()),
+        }
+    }
+
     fn configured(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
         if self.configured.admin.is_some_and(|admin| admin.0.ct_eq(&hash.0).into()) {
             return Some(Arc::clone(&self.admin));
@@ -276,32 +304,36 @@ impl ManageKeys {
         self.audit.record(by, "key.create", details, self.insert(by, owner, settings)).await
     }
 
-    /// Creates a key with the same name and rights as the key `id`, which expires after `grace` at the latest. `None`
-    /// if there is no such key, or if it is revoked.
+    /// Creates a key with the same name and rights as the key `id`, which expires after `grace` at the latest.
     ///
     /// # Errors
-    /// [`StoreError`]. The old key expires only if the new one exists.
+    /// [`RotateError`]. The old key expires only if the new one exists.
     pub async fn rotate(
         &self,
         by: &Permit<Administer>,
         id: i64,
         grace: Duration,
-        expires_at: Option<UnixMs>,
-    ) -> Result<Option<(ApiKey, KeyRecord)>, StoreError> {
-        self.rotate_as(by, id, grace, expires_at).await
+        end: NewEnd,
+    ) -> Result<(ApiKey, KeyRecord), RotateError> {
+        let old = self.find_by_id(id).await?.filter(|key| key.revoked_at.is_none()).ok_or(RotateError::NotFound)?;
+        if end == NewEnd::Same && old.expires_at.is_some_and(|expiry| expiry <= self.now()) {
+            return Err(RotateError::Expired);
+        }
+        Ok(self.replace(by, old, grace, end).await?)
     }
 
-    async fn rotate_as(
+    async fn replace(
         &self,
         by: &Identity,
-        id: i64,
+        old: KeyRecord,
         grace: Duration,
-        expires_at: Option<UnixMs>,
-    ) -> Result<Option<(ApiKey, KeyRecord)>, StoreError> {
-        let Some(KeyRecord { name, owner, owner_name, scopes, namespaces, revoked_at: None, .. }) =
-            self.find_by_id(id).await?
-        else {
-            return Ok(None);
+        end: NewEnd,
+    ) -> Result<(ApiKey, KeyRecord), StoreError> {
+        let KeyRecord { id, name, owner, owner_name, scopes, namespaces, own_expires_at, .. } = old;
+        let expires_at = match end {
+            NewEnd::Same => own_expires_at,
+            NewEnd::Never => None,
+            NewEnd::At(end) => Some(end),
         };
         let details = format!("key {id} `{name}`");
         let rotating = async {
@@ -309,7 +341,7 @@ impl ManageKeys {
                 self.insert(by, Some(owner), KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?;
             self.store.expire_key(id, self.now().plus(grace)).await?;
             self.forget(id);
-            Ok(Some(new))
+            Ok(new)
         };
         self.audit.record(by, "key.rotate", details, rotating).await
     }

@@ -274,7 +274,8 @@ impl ManageLinks {
         edit: fn(Option<UnixMs>) -> Edit,
     ) -> Result<(), LinkError> {
         let link = self.get_any(name, by.caller).await?;
-        let reclaim_until = is_own(&link, by).then(|| self.create.retention.stamp().plus(KEPT_FOR));
+        // A team can't undo an operator's deletion, even if the operator has switched into the team for it.
+        let reclaim_until = (!is_audited(&link, by)).then(|| self.create.retention.stamp().plus(KEPT_FOR));
         let removing = Box::pin(async { self.edit(&link, edit(reclaim_until), expected, by).await.map(drop) });
         if is_audited(&link, by) {
             self.audit.record(by, action, name.to_owned(), removing).await

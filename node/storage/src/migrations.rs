@@ -67,6 +67,7 @@ mod tests {
             "20 d14deb5cfce04af5 df84bfa2a2729874",
             "21 77fc2d087594ffc6 e28b27e1c21c778b",
             "22 e87a449f1518f75d cd56b0b441d7f6bb",
+            "23 aa11e7a0c2a673de ca109eb790b9a63f",
         ];
         let in_sqlite = [
             "1 cf69946e1fca237b 3205e0ceb4697b4b",
@@ -90,6 +91,7 @@ mod tests {
             "20 ef008fb5f22aabbd 9a8a53663965dcde",
             "21 24432410950b34e1 168985c17d64c127",
             "22 d76b0a9f32d45c51 c9803fea73985aee",
+            "23 abd142c2e3dde67c de81961cf0a1c404",
         ];
         for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
             assert_eq!(migrations.iter().map(fingerprint).collect::<Vec<_>>(), expected);

@@ -15,6 +15,7 @@ mod quick_work;
 mod reports;
 mod selecting;
 mod short_domains;
+mod two_tabs;
 mod updates;
 mod visitors;
 

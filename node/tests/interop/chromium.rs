@@ -61,6 +61,15 @@ impl Chromium {
         self.command("/back", &json!({})).await;
     }
 
+    /// Does something in a new tab, and returns to this one.
+    pub(crate) async fn in_new_tab(&self, work: impl Future<Output = ()>) {
+        let first = self.session.get("/window").await.json()["value"].take();
+        let second = self.command("/window/new", &json!({})).await["handle"].take();
+        self.command("/window", &json!({ "handle": second })).await;
+        work.await;
+        self.command("/window", &json!({ "handle": first })).await;
+    }
+
     /// Clicks on the link or button with this text, unless it is in a closed menu.
     pub(crate) async fn press(&self, text: &str) {
         let shown = "self::summary or (self::a or self::button) and not(ancestor::details[not(@open)])";

@@ -104,7 +104,7 @@ async fn a_key_shows_its_last_use_can_be_rotated_and_expires() {
         new.post("/api/v1/keys/1/rotate", &json!({})).await.problem(403, "forbidden");
         // A later rotation doesn't bring the key back.
         for grace in [0, 3600] {
-            admin.post("/api/v1/keys/1/rotate", &json!({ "grace_s": grace })).await;
+            admin.post("/api/v1/keys/1/rotate", &json!({ "grace_s": grace, "expires_at": "never" })).await;
             old.get("/api/v1/links").await.problem(401, "unauthorized");
         }
 

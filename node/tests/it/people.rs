@@ -170,7 +170,7 @@ async fn people_switch_between_their_teams_and_operators_to_any() {
     let switched = person.submit("/ui/teams/switch", &[("team", between(&front, "name=\"team\" value=\"", '"'))]).await;
     assert_eq!(switched.header("location"), "/ui/links");
     let stale = [("url", "https://example.com/"), ("csrf", between(&front, "name=\"csrf\" value=\"", '"'))];
-    says(&person.send("/ui/shorten", &[("sec-fetch-site", "same-origin")], &stale).await, 403, "switched teams");
+    says(&person.send("/ui/shorten", &[("sec-fetch-site", "same-origin")], &stale).await, 403, "Switch back");
     // The refused form has counted against the rate limit too.
     assert!(creates(&mut person).await && creates(&mut in_shop.clone()).await);
     assert_eq!(

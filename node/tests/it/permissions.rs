@@ -1,5 +1,7 @@
 //! No API key can do more than its scopes and namespaces say, whether it is in the database or in a file.
 
+mod ends;
+mod forms;
 mod roles;
 
 use std::collections::BTreeSet;

@@ -28,13 +28,20 @@ async fn several_tags_in_any_case_are_counted_and_select_all_means_all_that_matc
         let all = [("do", "tag"), ("tag", "done"), ("all", "yes"), ("list", "tag=xmas")];
         let question = browser.submit("/ui/links", &all).await;
         assert!(question.text().contains("Tag 80 links?"), "{}", question.text());
-        let counted_at: i64 = between(&question, "name=\"counted_at\" value=\"", '"').parse().unwrap();
-        let later = jiff::Timestamp::from_millisecond(counted_at + 1).unwrap().to_string();
-        shop.create(&json!({ "url": "https://example.com/new", "tags": ["xmas"], "restore": { "created_at": later } }))
-            .await;
-        let confirmed = [("confirmed", "yes"), ("counted_at", &*counted_at.to_string())];
+        let counted = between(&question, "name=\"counted\" value=\"", '"');
+        // One link leaves the list, and an old and a new one join it.
+        let untagged = &shop.get("/api/v1/links?q=/103").await.json()["links"][0];
+        for (code, tags) in
+            [(&counted[..counted.find(' ').unwrap()], json!([])), (untagged["code"].as_str().unwrap(), json!(["xmas"]))]
+        {
+            assert_eq!(shop.patch(&format!("/api/v1/links/{code}"), &json!({ "tags": tags })).await.status, 200);
+        }
+        shop.create(&json!({ "url": "https://example.com/new", "tags": ["xmas"] })).await;
+        let unseen = browser.submit("/ui/selection", &[&all[..], &[("confirmed", "yes")]].concat()).await;
+        assert!(unseen.text().contains("Tag 81 links?"), "{unseen:?}");
+        let confirmed = [("confirmed", "yes"), ("counted", counted)];
         assert_eq!(browser.submit("/ui/selection", &[&all[..], &confirmed].concat()).await.status, 303);
-        assert_eq!([count(&browser, "tag=done").await, count(&browser, "tag=xmas").await], ["80 links", "81 links"]);
+        assert_eq!([count(&browser, "tag=done").await, count(&browser, "tag=xmas").await], ["79 links", "81 links"]);
     })
     .await;
 }
@@ -63,7 +70,8 @@ async fn an_action_names_the_links_that_failed_and_leaves_the_version_of_those_t
         let list = shop.get("/api/v1/links").await.json();
         list["links"].as_array().unwrap().iter().map(|link| link["version"].as_i64().unwrap()).sum::<i64>()
     };
-    let all = [("all", "yes"), ("confirmed", "yes"), ("tag", "new")];
+    let counted = browser.count_all("delete", "").await;
+    let all = [("all", "yes"), ("confirmed", "yes"), ("counted", &counted), ("tag", "new")];
     for action in ["untag", "enable"] {
         assert_eq!(browser.submit("/ui/selection", &[&all[..], &[("do", action)]].concat()).await.status, 303);
     }
@@ -109,4 +117,16 @@ fn nginx_waits_as_long_as_stint_for_each_long_route() {
         let timeout: jiff::SignedDuration = timeout.unwrap_or("0s").parse().unwrap();
         assert!(timeout.unsigned_abs() >= limit, "nginx waits {timeout:#} for {route}");
     }
+}
+
+#[tokio::test]
+async fn select_all_asks_about_a_link_that_the_list_did_not_show_even_if_the_number_is_the_same() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    let shown = shop.create(&json!({ "url": "https://example.com/shown" })).await;
+    let form = [("do", "tag"), ("tag", "new"), ("all", "yes"), ("code", shown["code"].as_str().unwrap())];
+    assert_eq!(browser.submit("/ui/selection", &form).await.status, 303);
+    shop.post(&format!("/api/v1/links/{}/bin", form[3].1), &json!({})).await;
+    shop.create(&json!({ "url": "https://example.com/other" })).await;
+    assert!(browser.submit("/ui/selection", &form).await.text().contains("Tag this link?"));
 }

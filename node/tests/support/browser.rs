@@ -6,6 +6,7 @@ use html_escape::decode_html_entities;
 use serde_json::json;
 use url::form_urlencoded::Serializer;
 
+use super::people::between;
 use super::{Client, Response};
 
 /// What a browser accepts when it opens a page.
@@ -68,6 +69,17 @@ impl Browser {
             cookie.clone_into(&mut self.cookie);
         }
         answer
+    }
+
+    /// The token in the forms of a page that is opened now.
+    pub(crate) async fn csrf(&self) -> String {
+        between(&self.open("/").await, "name=\"csrf\" value=\"", '"').to_owned()
+    }
+
+    /// Asks for an action on all links of a list. Returns the codes that the confirmation page has counted.
+    pub(crate) async fn count_all(&mut self, action: &str, list: &str) -> String {
+        let question = self.submit("/ui/selection", &[("do", action), ("all", "yes"), ("list", list)]).await;
+        between(&question, "name=\"counted\" value=\"", '"').to_owned()
     }
 
     /// Submits a form and follows the redirect, with the cookie that carries the flash message.

@@ -12,12 +12,11 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 const SVG: &str = "image/svg+xml";
 
 /// The files in `node/api/static`: their names, media types and contents.
-const FILES: [(&str, &str, &str); 9] = [
+const FILES: [(&str, &str, &str); 8] = [
     ("icon.svg", SVG, include_str!("../../static/icon.svg")),
     ("link-form.js", SCRIPT, include_str!("../../static/link-form.js")),
     ("neutral.css", CSS, include_str!("../../static/neutral.css")),
     ("neutral.svg", SVG, include_str!("../../static/neutral.svg")),
-    ("open-once.js", SCRIPT, include_str!("../../static/open-once.js")),
     ("sign-in.js", SCRIPT, include_str!("../../static/sign-in.js")),
     ("stint.css", CSS, include_str!("../../static/stint.css")),
     ("stint.js", SCRIPT, include_str!("../../static/stint.js")),

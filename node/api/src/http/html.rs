@@ -10,5 +10,6 @@ pub mod message;
 pub mod note;
 pub mod session;
 pub mod texts;
+pub mod token;
 pub mod visitor;
 pub mod zone;

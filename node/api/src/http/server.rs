@@ -5,6 +5,7 @@
 //! request. The only exception is a connection whose TCP handshake isn't complete when the port closes: the kernel
 //! resets it.
 
+mod changes;
 mod connection;
 mod https;
 mod lost;

@@ -46,7 +46,7 @@ pub struct Ticket {
     pub credential: Credential,
     /// When the session ends.
     pub(super) end: UnixMs,
-    /// The secret that all forms of this session contain: a hash of the cookie, which other sites can't know.
+    /// The secret that all forms of this session contain: a hash of its first cookie, which other sites can't know.
     pub(super) csrf: String,
 }
 
@@ -82,8 +82,10 @@ impl Sessions {
         }
     }
 
-    /// Encrypts a new session as a cookie value. `name` is the API key's name, which nodes of earlier releases display.
-    pub fn begin(&self, credential: &Credential, name: &str, end: UnixMs) -> String {
+    /// Encrypts a session as a cookie value. `name` is the API key's name, which nodes of earlier releases display.
+    /// `csrf` is the secret of the session that this one continues in another team, so that its open forms work again
+    /// after switching back.
+    pub fn begin(&self, credential: &Credential, name: &str, end: UnixMs, csrf: Option<&str>) -> String {
         let (principal, team) = match credential {
             Credential::Key { hash, team: None } => {
                 return self.of_keys.seal(to_bytes(&(end.get().unsigned_abs(), hash.0, name)));
@@ -91,30 +93,31 @@ impl Sessions {
             Credential::Key { hash, team: Some(team) } => (Principal::Key(hash.0), team),
             Credential::Person { id, stamp, team } => (Principal::Person { id: id.0, stamp: stamp.0 }, team),
         };
-        self.in_teams.seal(to_bytes(&(end, principal, team.id.0, team.name.as_str())))
+        let content = to_bytes(&(end, principal, team.id.0, team.name.as_str()));
+        self.in_teams.seal([&content, csrf.unwrap_or_default().as_bytes()].concat())
     }
 
     /// The session to which a request belongs, if any.
     pub fn find(&self, headers: &HeaderMap, now: UnixMs) -> Option<Ticket> {
-        cookies(headers, self.cookie).find_map(|value| {
-            let (credential, end) = self.open(value).filter(|(_, end)| now < *end)?;
-            Some(Ticket { credential, end, csrf: csrf_of(value) })
-        })
+        cookies(headers, self.cookie).find_map(|value| self.open(value).filter(|ticket| now < ticket.end))
     }
 
-    fn open(&self, value: &str) -> Option<(Credential, UnixMs)> {
+    fn open(&self, value: &str) -> Option<Ticket> {
         if let Some(content) = self.of_keys.open(value).or_else(|| self.previous.as_ref()?.open(value)) {
             let (end, hash, _name): (u64, [u8; 32], &str) = postcard::from_bytes(&content).ok()?;
-            return Some((Credential::key(ApiKeyHash(hash)), UnixMs::from_clock(end)));
+            let (credential, end) = (Credential::key(ApiKeyHash(hash)), UnixMs::from_clock(end));
+            return Some(Ticket { credential, end, csrf: csrf_of(value) });
         }
         let content = self.in_teams.open(value)?;
-        let (end, principal, team, name): (UnixMs, Principal, i64, String) = postcard::from_bytes(&content).ok()?;
+        let ((end, principal, team, name), csrf): ((UnixMs, Principal, i64, String), _) =
+            postcard::take_from_bytes(&content).ok()?;
         let team = Team { id: OwnerId(team), name: Title::from_stored(name) };
         let credential = match principal {
             Principal::Key(hash) => Credential::Key { hash: ApiKeyHash(hash), team: Some(team) },
             Principal::Person { id, stamp } => Credential::Person { id: PersonId(id), stamp: Stamp(stamp), team },
         };
-        Some((credential, end))
+        let csrf = if csrf.is_empty() { csrf_of(value) } else { str::from_utf8(csrf).ok()?.to_owned() };
+        Some(Ticket { credential, end, csrf })
     }
 }
 
@@ -166,7 +169,7 @@ mod tests {
         let key = Credential::key(ApiKeyHash::of("key"));
         let person = Credential::Person { id: PersonId(7), stamp: Stamp(-1), team: Team::admin() };
         for credential in [key.in_team(Team::admin()), key, person] {
-            let cookie = format!("{COOKIE}={}", sessions().begin(&credential, "laptop", day(15)));
+            let cookie = format!("{COOKIE}={}", sessions().begin(&credential, "laptop", day(15), None));
             let headers = HeaderMap::from_iter([(header::COOKIE, HeaderValue::try_from(cookie).unwrap())]);
             assert_eq!(sessions().find(&headers, day(14)).unwrap().credential, credential);
             assert_eq!(sessions().find(&headers, day(15)), None);
@@ -178,7 +181,7 @@ mod tests {
         let entropy: Arc<dyn Entropy> = Arc::new(OsEntropy);
         let node = |secret, previous| Sessions::without_links(secret, previous, &entropy);
         let opens = |writer: &Sessions, reader: &Sessions| {
-            reader.open(&writer.begin(&Credential::key(ApiKeyHash::of("key")), "laptop", day(1))).is_some()
+            reader.open(&writer.begin(&Credential::key(ApiKeyHash::of("key")), "laptop", day(1), None)).is_some()
         };
         let (old, alone) = (node(Some("old"), None), node(None, None));
         assert!(opens(&old, &node(Some("old"), None)) && opens(&old, &node(Some("new"), Some("old"))));
@@ -189,7 +192,7 @@ mod tests {
     #[test]
     fn nodes_without_teams_read_the_session_of_a_key_and_no_other() {
         let earlier = Sealer::new(&CodeKey::from_bytes([1; 16]), "sessions", Arc::new(OsEntropy));
-        let (hash, begin) = (ApiKeyHash::of("key"), |it: &Credential| sessions().begin(it, "laptop", day(1)));
+        let (hash, begin) = (ApiKeyHash::of("key"), |it: &Credential| sessions().begin(it, "laptop", day(1), None));
         let key = Credential::key(hash);
         assert_eq!(earlier.open(&begin(&key)), Some(to_bytes(&(86_400_000_u64, hash.0, "laptop"))));
         assert_eq!(earlier.open(&begin(&key.in_team(Team::admin()))), None);

@@ -102,7 +102,7 @@ pub struct RotateKeyArgs {
     /// How long the old key keeps working
     #[arg(long, value_name = "DURATION", default_value = "24h")]
     pub grace: Span,
-    /// When the new key expires, such as 2030-01-31T12:00:00Z [default: never]
+    /// When the new key expires, such as 2030-01-31T12:00:00Z, or `never` [default: the old key's end]
     #[arg(long, value_name = "TIME")]
     pub expires_at: Option<String>,
     /// The server to connect to.

@@ -1,7 +1,7 @@
 //! `stint keys`: creates, lists, rotates and revokes API keys, and prints their tokens.
 
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::http::{Answer, BRIEF, Call};
 use super::record::{FieldText as _, Record};
@@ -57,8 +57,11 @@ pub(super) async fn run(
             let request = json!({ "grace_s": args.grace.get().as_secs(), "expires_at": args.expires_at });
             let new: Record =
                 client.json(&Call::post(&format!("/api/v1/keys/{}/rotate", args.id), &request, None)).await?;
+            let has_end = new.get("expires_at").is_some_and(Value::is_string);
+            let end = if has_end { format!("expires at {}", new.text("expires_at")) } else { "never expires".into() };
             console.note(format_args!(
-                "created API key {}; save it now, because it can't be shown again; key {} expires within {}",
+                "created API key {}, which {end}; save it now, because it can't be shown again; \
+                 key {} expires within {}",
                 new.text("id"),
                 args.id,
                 args.grace

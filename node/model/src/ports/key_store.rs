@@ -23,6 +23,8 @@ pub struct KeyRecord {
     pub created_at: UnixMs,
     pub revoked_at: Option<UnixMs>,
     pub expires_at: Option<UnixMs>,
+    /// The end that the key had before a rotation shortened `expires_at`.
+    pub own_expires_at: Option<UnixMs>,
     /// When the key was last used, to the minute.
     pub last_used_at: Option<UnixMs>,
     /// The person who created the key. `None` if no person did, or if their account is gone.
@@ -108,7 +110,7 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
         limit: usize,
     ) -> Result<Vec<KeyRecord>, StoreError>;
 
-    /// Lets a key expire at this time, unless it expires earlier.
+    /// Lets a key expire at this time, unless it expires earlier. Its `own_expires_at` stays.
     async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError>;
 
     /// Records that a key was used at this time.

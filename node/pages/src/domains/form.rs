@@ -11,8 +11,9 @@ use serde::Deserialize;
 use serde_json::json;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{parse_field, parse_optional, read_upload};
-use stint_api::http::html::form::{check_token, parse_fields};
+use stint_api::http::html::form::parse_fields;
 use stint_api::http::html::session::Session;
+use stint_api::http::html::token::Token;
 use stint_api::http::state::Api;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::short_domain::{DomainName, DomainSettings, Logo, ShortDomain};
@@ -166,14 +167,14 @@ impl DomainForm {
         parse_field("host", typed.strip_prefix("https://").unwrap_or(typed).trim_end_matches('/'))
     }
 
-    /// Reads the multipart form, and checks its CSRF token.
+    /// Reads the multipart form, and checks its CSRF token. Domains are the same in every team.
     pub(super) async fn read(api: &Arc<Api>, request: Request, session: &Session) -> Result<Self, Problem> {
         let malformed = |cause: String| Problem::new(ProblemKind::MalformedBody, cause);
         let (parts, body) = request.into_parts();
         let request = Request::from_parts(parts, read_upload(api, body, MAX_BODY).await?.into());
         let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
         let (logo, fields) = split(multipart).await.map_err(|error| malformed(error.body_text()))?;
-        check_token(fields.as_bytes(), session)?;
+        Token::read(fields.as_bytes())?.check_session(session)?;
         let form: Self = parse_fields(fields.as_bytes())?;
         let logo = if logo.is_empty() { STANDARD.decode(&form.kept_logo).unwrap_or_default().into() } else { logo };
         Ok(Self { logo, ..form })

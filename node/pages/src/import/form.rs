@@ -13,8 +13,9 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{content_type, read_upload, wrong_content_type};
-use stint_api::http::html::form::{LARGEST_FORM, check_token, parse_fields};
+use stint_api::http::html::form::{LARGEST_FORM, parse_fields};
 use stint_api::http::html::session::Session;
+use stint_api::http::html::token::Token;
 use stint_api::http::state::Api;
 use stint_import::{DateOrder, DecimalMark, Domains, Field, Folder, Format, Options};
 use stint_model::domain::time_zone;
@@ -88,7 +89,7 @@ impl Upload {
         let request = Request::from_parts(parts, read_upload(api, body, MAX_BODY).await?.into());
         let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
         let (mut upload, fields) = Self::split(multipart).await.map_err(|error| malformed(error.body_text()))??;
-        check_token(fields.as_bytes(), session)?;
+        Token::read(fields.as_bytes())?.check(session)?;
         let Step { file_name, confirmed, seen, was } = parse_fields(fields.as_bytes())?;
         if upload.file_name.is_empty() {
             upload.file_name = file_name;

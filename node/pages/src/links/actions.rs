@@ -6,6 +6,7 @@ mod ending;
 mod outcome;
 mod selection;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -45,8 +46,8 @@ pub(super) struct ActionForm {
     code: Vec<String>,
     /// Set if the action applies to all links that match the list's filter, instead of the links in `code`.
     all: Option<String>,
-    /// When the confirmation page counted the matching links, in Unix milliseconds. Newer links are left alone.
-    counted_at: Option<i64>,
+    /// The codes of the links that the confirmation page has counted, separated by spaces. Others are left alone.
+    counted: Option<String>,
     /// If set, only links that were deleted at or after this time are restored. In Unix milliseconds.
     deleted_since: Option<i64>,
     /// The name of the team that gets the links.
@@ -104,14 +105,14 @@ pub(super) async fn act(
     if form.action == Action::HandOver {
         session.permit::<Administer>()?;
     }
-    let ticked = form.code.len();
+    let ticked: HashSet<String> = form.code.iter().cloned().collect();
     let last_deletion = if form.all.is_some() { form.select_all(&api, &session).await? } else { None };
     if form.code.is_empty() {
         return Ok(Redirect::to(&form.back(&api)).into_response());
     }
     let is_ending = form.action == Action::End && form.confirmed.is_some();
     let mistake = if is_ending { Ending::read(&api, &form).err() } else { None };
-    if form.must_ask(ticked) || mistake.is_some() {
+    if form.must_ask(&ticked) || mistake.is_some() {
         let zone = zone.unless(&form.zone).unwrap_or(zone);
         return ask::ask(&api, &session, form, last_deletion, zone, mistake).await;
     }
@@ -138,11 +139,12 @@ fn ends_action(problem: &Problem) -> bool {
 }
 
 impl ActionForm {
-    fn must_ask(&self, ticked: usize) -> bool {
+    fn must_ask(&self, ticked: &HashSet<String>) -> bool {
         let is_risky = matches!(self.action, Action::Disable | Action::End | Action::Delete | Action::HandOver);
         // Enter on a tick box presses "Add tag", even if no tag was typed.
         let lacks_tag = matches!(self.action, Action::Tag | Action::Untag) && split_tags(&self.tag).is_empty();
-        lacks_tag || ((is_risky || self.code.len() > ticked) && self.confirmed.is_none())
+        let is_confirmed = self.confirmed.is_some() && (self.all.is_none() || self.counted.is_some());
+        lacks_tag || (!is_confirmed && (is_risky || self.code.iter().any(|code| !ticked.contains(code))))
     }
 
     /// The action's form value, button label and past participle.

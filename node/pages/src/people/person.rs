@@ -1,6 +1,7 @@
 //! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them and revoke their API
 //! keys, invitations and shared statistics. Operators do that for anybody, in all teams.
 
+use std::iter::once;
 use std::sync::Arc;
 
 use askama::Template;
@@ -17,6 +18,7 @@ use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::Note;
 use stint_api::http::html::session::Session;
 use stint_api::http::state::Api;
+use stint_model::domain::access::Scope;
 use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::domain::person::{PersonId, Rank, Role, Team};
 use stint_service::people::PeopleError;
@@ -37,6 +39,8 @@ struct PersonPage {
     /// The person's other teams, in which the signed-in operator can manage the person too.
     elsewhere: Vec<Team>,
     choices: Vec<Choice>,
+    /// The names of the API keys that a demotion would revoke.
+    admin_keys: Vec<String>,
     groups: Vec<Group>,
     is_cut: bool,
     is_sso_only: bool,
@@ -108,7 +112,10 @@ pub(super) async fn act(
         "role" => {
             let rank = parse_field("role", &form.role)?;
             let changed = api.people.set_rank(&by, id, rank, intent).await;
-            changed.map(|person| format!("{} now has the role “{}”.", person.address, title(rank)))
+            changed.map(|(person, admin_keys)| {
+                let role = format!("{} now has the role “{}”.", person.address, title(rank));
+                once(role).chain(revoked(admin_keys)).collect::<Vec<_>>().join(" ")
+            })
         }
         "remove" => end(&api, &by, id, &form.end, Some(Removal::FromTeam), intent).await,
         "remove-everywhere" => end(&api, &by, id, &form.end, Some(Removal::Everywhere), intent).await,
@@ -156,9 +163,7 @@ async fn end(
         1 => sentences.push("The ticked item is ended.".to_owned()),
         _ => sentences.push(format!("The {count} ticked items are ended.")),
     }
-    if admin_keys > 0 {
-        sentences.push(format!("Their API keys with the scope “admin” are revoked: {admin_keys}."));
-    }
+    sentences.extend(revoked(admin_keys));
     let count_left = |is_kind: fn(&Access) -> bool, one: &str, many: &str| {
         let count = left.access.iter().filter(|access| is_kind(access)).count();
         (count > 0).then(|| format!("{count}{more} {}", if count == 1 { one } else { many }))
@@ -171,6 +176,10 @@ async fn end(
     let kinds: Vec<String> = kinds.into_iter().flatten().collect();
     sentences.extend((!kinds.is_empty()).then(|| format!("Not ended: {}.", kinds.join(", "))));
     Ok(sentences.join(" "))
+}
+
+fn revoked(admin_keys: usize) -> Option<String> {
+    (admin_keys > 0).then(|| format!("Their API keys with the scope “admin” are revoked: {admin_keys}."))
 }
 
 async fn reset(api: &Api, session: &Session, by: &Permit<ManageTeam>, member: Member) -> Result<Response, PeopleError> {
@@ -196,8 +205,13 @@ impl PersonPage {
         let mut rights = rights(&member.person);
         rights.retain(|(_, team)| by.is_operator() || team.as_ref().is_none_or(|team| team.id == by.caller.owner));
         let elsewhere = rights.iter().filter_map(|(_, team)| team.clone()).filter(|team| team.id != by.caller.owner);
+        let admin_keys = access.iter().filter_map(|access| match access {
+            Access::Key(key) if key.made_by == Some(id) && key.scopes.allow(Scope::Admin) => Some(key.name.to_string()),
+            _ => None,
+        });
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::People),
+            admin_keys: admin_keys.filter(|_| member.person.is_operator).collect(),
             elsewhere: elsewhere.collect(),
             rights,
             choices: choices(by, member.rank),

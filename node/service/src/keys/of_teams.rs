@@ -14,7 +14,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
 use stint_model::ports::link_store::StoreError;
 
-use super::{KeySettings, ManageKeys};
+use super::{KeySettings, ManageKeys, NewEnd};
 
 /// A team with this many working keys can't make more. It is also the most that are listed.
 pub(crate) const MAX_TEAM_KEYS: usize = 200;
@@ -74,11 +74,7 @@ impl ManageKeys {
     }
 
     /// Revokes the keys with the scope `admin` that a person has made, in all teams. Returns their numbers.
-    pub(crate) async fn revoke_admin_keys(
-        &self,
-        by: &Permit<ManageTeam>,
-        maker: PersonId,
-    ) -> Result<Vec<i64>, StoreError> {
+    pub(crate) async fn revoke_admin_keys(&self, by: &Identity, maker: PersonId) -> Result<Vec<i64>, StoreError> {
         let mut keys = self.store.keys_made_by(maker, None, self.now(), i32::MAX as usize).await?;
         keys.retain(|key| key.scopes.allow(Scope::Admin));
         for key in &keys {
@@ -119,14 +115,14 @@ impl ManageKeys {
         by: &Permit<ManageTeam>,
         id: i64,
         seen: Option<i64>,
-        expires_at: Option<UnixMs>,
+        end: NewEnd,
     ) -> Result<(ApiKey, KeyRecord), TeamKeyError> {
         let key = self.find_in_team(by, id).await?;
         if seen.is_some_and(|seen| seen != version(&key)) {
             return Err(TeamKeyError::Stale);
         }
         self.check_room(by).await?;
-        self.rotate_as(by, id, GRACE, expires_at).await?.ok_or(TeamKeyError::NotFound)
+        Ok(self.replace(by, key, GRACE, end).await?)
     }
 
     /// Revokes a key of the sender's team.

@@ -112,14 +112,15 @@ impl ManagePeople {
     }
 
     /// Changes a person's rank in the sender's team. Making them an operator keeps their team roles. Giving an operator
-    /// another role removes their operator rights, and the kept roles apply again.
+    /// another role removes their operator rights and revokes their `admin` keys, and the kept roles apply again.
+    /// Also returns how many keys were revoked.
     pub async fn set_rank(
         &self,
         by: &Permit<ManageTeam>,
         id: PersonId,
         rank: Rank,
         intent: Intent<'_>,
-    ) -> Result<Person, PeopleError> {
+    ) -> Result<(Person, usize), PeopleError> {
         let (team, member) = (by.caller.owner, self.member(by, id).await?);
         if rank == Rank::Operator && !by.is_operator() {
             return Err(PeopleError::OperatorsOnly);
@@ -129,6 +130,9 @@ impl ManagePeople {
         if person.is_from_provider() {
             return Err(PeopleError::FromProvider);
         }
+        // The keys go first, so that after a failure the change can be repeated.
+        let is_demoted = person.is_operator && rank != Rank::Operator;
+        let revoked = if is_demoted { self.callers.revoke_admin_keys(by, id).await?.len() } else { 0 };
         let changing = async {
             let Rank::Member(role) = rank else { return self.store.set_operator(id, true).await };
             self.store.set_role(id, team, Some(role)).await?;
@@ -141,7 +145,7 @@ impl ManagePeople {
         };
         let details = format!("{} is {} in `{}`", person.account(), rank.as_str(), by.team_name);
         self.change(by, ("person.role", details), id, changing).await?;
-        Ok(person)
+        Ok((person, revoked))
     }
 
     /// Removes somebody, after [`Member::check_removal`], and ends their sessions. Their links stay with the team.

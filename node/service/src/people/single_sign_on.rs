@@ -38,12 +38,13 @@ impl ManagePeople {
         Ok(SignedIn { credential: Credential::of(&person, team), lifetime: LIFETIME })
     }
 
-    /// Ends the roles, sessions and invitations of somebody whom the rules no longer admit. They aren't barred: the
-    /// next sign-in that is admitted gives them roles again.
+    /// Ends the roles, sessions, invitations and `admin` keys of somebody whom the rules no longer admit. They aren't
+    /// barred: the next sign-in that is admitted gives them roles again.
     pub(crate) async fn shut_out(&self, issuer: &str, subject: &str, why: NotAdmitted) -> Result<(), StoreError> {
         let Some(person) = self.store.find_vouched(issuer, subject).await? else { return Ok(()) };
         let Some(team) = person.first_team() else { return Ok(()) };
         let by = Identity::without_rights(person.account(), &team);
+        self.callers.revoke_admin_keys(&by, person.id).await?;
         let entry = ("person.refuse", format!("{} has lost all roles: {why}", person.account()));
         self.change(&by, entry, person.id, self.store.end_rights(person.id, self.new_stamp())).await
     }
@@ -61,6 +62,9 @@ impl ManagePeople {
     ) -> Result<(), StoreError> {
         if person.is_operator != is_operator {
             let by = Identity::without_rights(person.account(), &Team::admin());
+            if !is_operator {
+                self.callers.revoke_admin_keys(&by, person.id).await?;
+            }
             let is = if is_operator { "is" } else { "is no longer" };
             let details = format!("{} {is} operator, as the provider says", person.account());
             self.audit.record(&by, "person.role", details, self.store.set_operator(person.id, is_operator)).await?;

@@ -37,6 +37,7 @@ pub(crate) async fn a_key_is_found_by_its_hash(store: &dyn Store) {
         created_at: new.created_at,
         revoked_at: None,
         expires_at: None,
+        own_expires_at: None,
         last_used_at: None,
         made_by: None,
     };

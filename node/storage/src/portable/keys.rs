@@ -17,7 +17,8 @@ use crate::columns::moment;
 macro_rules! columns {
     () => {
         "id, owner_id, (SELECT owners.name FROM owners WHERE owners.id = owner_id) AS owner_name, name, scopes,
-         namespaces, created_at, revoked_at, expires_at, last_used_at, made_by"
+         namespaces, created_at, revoked_at, expires_at, last_used_at, made_by,
+         nullif(coalesce(own_expires_at, expires_at), 0) AS own_expires_at"
     };
 }
 
@@ -33,6 +34,7 @@ struct KeyRow {
     created_at: i64,
     revoked_at: Option<i64>,
     expires_at: Option<i64>,
+    own_expires_at: Option<i64>,
     last_used_at: Option<i64>,
     made_by: Option<i64>,
 }
@@ -49,6 +51,7 @@ fn record(row: KeyRow) -> Result<KeyRecord, StoreError> {
         created_at: moment(row.created_at)?,
         revoked_at: row.revoked_at.map(moment).transpose()?,
         expires_at: row.expires_at.map(moment).transpose()?,
+        own_expires_at: row.own_expires_at.map(moment).transpose()?,
         last_used_at: row.last_used_at.map(moment).transpose()?,
         made_by: row.made_by.map(PersonId),
     })
@@ -156,7 +159,8 @@ impl<S: Statements> KeyStore for Portable<S> {
     }
 
     async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError> {
-        let update = "UPDATE api_keys SET expires_at = $2 WHERE id = $1 AND (expires_at IS NULL OR expires_at > $2)";
+        let update = "UPDATE api_keys SET own_expires_at = coalesce(own_expires_at, expires_at, 0), expires_at = $2
+                      WHERE id = $1 AND (expires_at IS NULL OR expires_at > $2)";
         self.0.write::<()>("let an API key expire", update, &[number(id), number(at.get())]).await.map(drop)
     }
 

@@ -33,10 +33,11 @@ async fn an_action_that_runs_out_of_time_says_how_many_links_it_has_changed() {
     let site = Site::start(0, LINKS).await;
     let node = site.node(&[("STINT_HTTP__REQUEST_TIMEOUT", "4s")]).await;
     let mut browser = Browser::signed_in(&node.client, &node.program.key).await;
+    let counted = browser.count_all("tag", "").await;
     site.primary.set_round_trip(20);
     let names: Vec<_> = (0..LINKS).map(alias).collect();
     let ticked: Vec<_> = names.iter().map(|name| ("code", name.as_str())).collect();
-    for (tag, selection) in [("ticked", &ticked[..]), ("all", &[("all", "yes")])] {
+    for (tag, selection) in [("ticked", &ticked[..]), ("all", &[("all", "yes"), ("counted", &counted)])] {
         let form = [&[("do", "tag"), ("tag", tag), ("confirmed", "yes")], selection].concat();
         let page = browser.submit("/ui/links", &form).await;
         assert!(page.status == 503 && page.text().contains("enough time for 120 links"), "{page:?}");
@@ -57,8 +58,9 @@ async fn a_node_that_stops_ends_a_long_action_and_says_how_many_links_it_has_cha
     let site = Site::start(0, 400).await;
     let node = site.node(&[]).await;
     let mut browser = Browser::signed_in(&node.client, &node.program.key).await;
+    let counted = browser.count_all("tag", "").await;
     site.primary.set_round_trip(20);
-    let form = [("do", "tag"), ("tag", "all"), ("confirmed", "yes"), ("all", "yes")];
+    let form = [("do", "tag"), ("tag", "all"), ("confirmed", "yes"), ("all", "yes"), ("counted", &counted)];
     let (page, ()) = tokio::join!(browser.submit("/ui/selection", &form), async {
         site.primary.comes_to("SELECT least(count(*), 1) FROM link_tags", 1).await;
         assert_eq!(node.program.terminate().await, Some(0));

@@ -12,7 +12,7 @@ use crate::support::{Browser, Client, TestNode};
 
 /// Each route of the pages, the right that it needs, and the fields of its form. Those without a right are public.
 /// `{code}`, `{binned}`, `{key}`, `{id}` and `{team}` belong to the team `shop`.
-const PAGES: &[(&str, &str, &str)] = &[
+pub(super) const PAGES: &[(&str, &str, &str)] = &[
     ("GET /", "", ""),
     ("POST /", "", ""),
     ("GET /ui/new", "person", ""),
@@ -34,6 +34,7 @@ const PAGES: &[(&str, &str, &str)] = &[
     ("GET /ui/account/password", "person", ""),
     ("POST /ui/account/password", "person", "old=&new="),
     ("POST /ui/teams/switch", "person", "team={team}"),
+    ("POST /ui/teams/return", "person", ""),
     ("GET /ui/links", "links:read", ""),
     ("GET /ui/links?owner=all", "admin", ""),
     ("POST /ui/links", "links:write", "do=delete&confirmed=yes&code={code}"),
@@ -245,8 +246,8 @@ async fn each_route_and_page_needs_exactly_its_role() {
     }
 }
 
-/// The text of all Rust files below a directory.
-fn sources(dir: &Path) -> String {
+/// The text of all files below a directory.
+pub(super) fn sources(dir: &Path) -> String {
     let paths = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     paths.map(|path| if path.is_dir() { sources(&path) } else { std::fs::read_to_string(path).unwrap() }).collect()
 }

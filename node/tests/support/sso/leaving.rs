@@ -5,7 +5,7 @@ use serde_json::json;
 use super::rights;
 use super::site::{ADMIN_KEY, Site, person};
 use crate::support::Browser;
-use crate::support::people::{PASSWORD, audited, between, boxes, make_key, number_of, token};
+use crate::support::people::{PASSWORD, audited, between, boxes, make_key, number_of, token, works};
 
 /// The path of the first person whom this search finds.
 async fn find(operator: &Browser, search: &str) -> String {
@@ -24,24 +24,28 @@ pub(super) async fn a_refusal_ends_all_rights(site: &Site) {
     let hours =
         (0..=1).map(|late| (jiff::Timestamp::now() + jiff::SignedDuration::from_mins(720 - late)).strftime("%H:%M"));
     assert!(hours.map(|time| time.to_string()).any(|time| end.starts_with(&time)), "{end}");
-    make_key(&mut session, "spare", "admin").await;
+    make_key(&mut session, "spare", "links:read").await;
+    let master = make_key(&mut session, "master", "admin").await;
 
     let answer = site.try_sign_in("boss", &person("boss@example.org", &[])).await;
     site.refused(&answer, 403, "This account has no access", "neither sso.domains nor sso.groups").await;
     assert!(audited(&site.admin, 1).await[0].starts_with(&format!("{WHO} person.refuse {WHO} has lost all roles")));
-    assert!(!session.is_signed_in().await);
+    assert!(!session.is_signed_in().await && !works(&site.admin, &master).await);
     assert_eq!(session.another().accept(&token(&shown), "Ally", PASSWORD).await.status, 404);
     let operator = Browser::signed_in(&site.admin, ADMIN_KEY).await;
     let page = operator.open(&find(&operator, "boss").await).await;
     assert!(page.text().contains("No role") && boxes(&page)[0].0 == "spare", "{page:?}");
 
-    assert_eq!(rights(&mut site.sign_in("boss", &admitted).await).await, [true, true, true]);
+    let mut again = site.sign_in("boss", &admitted).await;
+    assert_eq!(rights(&mut again).await, [true, true, true]);
+    let keys = [make_key(&mut again, "reader", "links:read").await, make_key(&mut again, "master", "admin").await];
     assert!(!session.is_signed_in().await, "the old session stays over");
     site.sign_in("boss", &person("boss@example.org", &["/agency"])).await;
     assert_eq!(
         audited(&site.admin, 1).await,
         [format!("{WHO} person.role {WHO} is no longer operator, as the provider says")]
     );
+    assert_eq!([works(&site.admin, &keys[0]).await, works(&site.admin, &keys[1]).await], [true, false]);
 }
 
 pub(super) async fn a_removed_person_is_erased_and_stays_out(site: &Site) {

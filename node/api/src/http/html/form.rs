@@ -1,4 +1,5 @@
-//! Reads submitted forms. A handler with the parameter [`CheckedForm`] gets only forms from the visitor's own session.
+//! Reads submitted forms. A handler with the parameter [`CheckedForm`] gets only forms from the visitor's own session,
+//! which were opened in its current team.
 
 use std::sync::Arc;
 
@@ -7,12 +8,11 @@ use axum::extract::{FromRequest, OptionalFromRequestParts, Request};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use subtle::ConstantTimeEq;
 
 use super::held_form::hold;
 use super::session::{Session, sign_in_first};
+use super::token::Token;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, read_body, wrong_content_type};
 use crate::http::sessions::is_from_own_page;
@@ -23,6 +23,8 @@ const FORM: &str = "application/x-www-form-urlencoded";
 pub const LARGEST_FORM: usize = 256 << 10;
 /// Enough for a password, an API key or a report, and the address of a page, with every byte encoded.
 pub const SMALL_FORM: usize = 16 << 10;
+/// The paths of forms that do the same in every team.
+const IN_ANY_TEAM: [&str; 3] = ["/ui/teams/switch", "/ui/account", "/ui/account/password"];
 
 /// A form of a visitor who has signed in. It was submitted from one of our own pages.
 ///
@@ -33,12 +35,6 @@ pub struct CheckedForm<T> {
     /// The session that submitted the form.
     pub session: Session,
     pub form: T,
-}
-
-#[derive(Deserialize)]
-struct Token {
-    #[serde(default)]
-    csrf: String,
 }
 
 impl<T: DeserializeOwned, A: AsRef<IdApi> + Send + Sync> FromRequest<Arc<A>> for CheckedForm<T> {
@@ -67,10 +63,10 @@ pub async fn signed_out(api: &IdApi, request: &Parts, body: Body) -> Response {
     hold(api, request, &fields, None).unwrap_or_else(|| sign_in_first(api, request))
 }
 
-/// The refusal for a form whose CSRF token doesn't belong to `session`. It keeps the entered values if possible. `None`
-/// if the token matches.
+/// The refusal for a form of another session or team, which keeps the entered values if possible.
 pub fn refuse_other_session(api: &IdApi, request: &Parts, fields: &[u8], session: &Session) -> Option<Response> {
-    let problem = check_token(fields, session).err()?;
+    let check = if IN_ANY_TEAM.contains(&request.uri.path()) { Token::check_session } else { Token::check };
+    let problem = Token::read(fields).and_then(|token| check(&token, session)).err()?;
     Some(hold(api, request, fields, Some(session)).unwrap_or_else(|| problem.into_response()))
 }
 
@@ -84,18 +80,6 @@ pub fn refuse_other_sites(api: &IdApi, headers: &HeaderMap) -> Result<(), Proble
         ));
     }
     Ok(())
-}
-
-/// Refuses a form whose CSRF token doesn't belong to this session.
-pub fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
-    let Token { csrf } = parse_fields(fields)?;
-    if csrf.as_bytes().ct_eq(session.csrf.as_bytes()).into() {
-        return Ok(());
-    }
-    Err(Problem::new(
-        ProblemKind::ForeignForm,
-        "you have signed in again or switched teams since you opened this form; go back, and reload",
-    ))
 }
 
 /// Reads the body of a form, which has at most `limit` bytes.

@@ -12,6 +12,7 @@ use stint_model::domain::person::Team;
 use super::language::english;
 use super::session::Session;
 use super::texts::Texts;
+use super::token::Token;
 use crate::http::brand::Brand;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
@@ -130,7 +131,7 @@ impl Layout {
             other_teams: session.map_or_else(Vec::new, other_teams),
             is_person: session.is_some_and(|session| session.person.is_some()),
             manages_team: api.has_links() && session.is_some_and(|session| session.permit::<ManageTeam>().is_ok()),
-            csrf: session.map_or_else(String::new, |session| session.csrf.clone()),
+            csrf: session.map_or_else(String::new, |session| Token::of(session).to_string()),
             is_admin: scopes.allow(Scope::Admin),
             scopes,
         }

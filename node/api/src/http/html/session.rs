@@ -30,8 +30,8 @@ pub struct Session {
     pub credential: Credential,
     /// When the session ends.
     pub end: UnixMs,
-    /// The value that the hidden field `csrf` of each form must have.
-    pub(crate) csrf: String,
+    /// The secret in the hidden field `csrf` of each form.
+    pub csrf: String,
 }
 
 impl Session {

@@ -14,7 +14,8 @@ use stint_model::domain::identity::Namespaces;
 use stint_model::domain::label::Title;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
-use stint_service::keys::KeySettings;
+use stint_service::keys::{KeySettings, NewEnd, RotateError};
+use utoipa::openapi::schema::{AnyOf, AnyOfBuilder, KnownFormat, ObjectBuilder, SchemaFormat, Type};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
@@ -58,9 +59,20 @@ pub(crate) struct RotateKeyRequest {
     /// For how many seconds the old key keeps working. The default is a day.
     #[schema(example = 86_400)]
     grace_s: Option<u32>,
-    /// When the new key expires, RFC 3339 with a time zone. By default, it never does.
-    #[schema(format = DateTime, example = "2030-01-31T12:00:00Z")]
+    #[schema(schema_with = time_or_never)]
     expires_at: Option<String>,
+}
+
+fn time_or_never() -> AnyOf {
+    let text = || ObjectBuilder::new().schema_type(Type::String);
+    AnyOfBuilder::new()
+        .item(text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime))))
+        .item(text().enum_values(Some(["never"])))
+        .item(ObjectBuilder::new().schema_type(Type::Null))
+        .description(Some(
+            "When the new key expires: RFC 3339 with a time zone, or `never`. By default, it keeps the old key's end.",
+        ))
+        .build()
 }
 
 /// An API key, without the key itself.
@@ -194,8 +206,8 @@ pub(crate) async fn create_key(
 
 /// Rotate an API key
 ///
-/// Creates a key with the same name, owner and rights. The old key expires after `grace_s`, so clients can switch
-/// without downtime.
+/// Creates a key with the same name, owner, rights and end. The old key expires after `grace_s`, so clients can switch
+/// without downtime. If it has already expired, `expires_at` is required.
 #[utoipa::path(
     post,
     path = "/api/v1/keys/{id}/rotate",
@@ -219,10 +231,18 @@ pub(crate) async fn rotate_key(
     JsonBody(request): JsonBody<RotateKeyRequest>,
 ) -> Result<(StatusCode, Json<CreateKeyResponse>), Problem> {
     let admin = authenticated.permit()?;
-    let missing = || Problem::new(ProblemKind::KeyNotFound, "no API key has this number, or it is revoked");
+    let missing = || Problem::new(ProblemKind::KeyNotFound, RotateError::NotFound.to_string());
     let Path(id) = id.map_err(|_| missing())?;
     let grace = Duration::from_secs(request.grace_s.unwrap_or(DEFAULT_GRACE_S).into());
-    api.keys.rotate(&admin, id, grace, parse_expiry(&api, request.expires_at)?).await?.map(created).ok_or_else(missing)
+    let end = match request.expires_at {
+        Some(text) if text == "never" => NewEnd::Never,
+        given => parse_expiry(&api, given)?.map_or(NewEnd::Same, NewEnd::At),
+    };
+    api.keys.rotate(&admin, id, grace, end).await.map(created).map_err(|error| match error {
+        RotateError::NotFound => missing(),
+        RotateError::Expired => Problem::field(ProblemKind::InvalidField, "expires_at", error.to_string()),
+        RotateError::Store(error) => error.into(),
+    })
 }
 
 fn created((key, record): (ApiKey, KeyRecord)) -> (StatusCode, Json<CreateKeyResponse>) {

@@ -22,6 +22,7 @@ use tokio_io_timeout::TimeoutStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
+use super::changes::{Change, must_finish};
 use super::own_wakes::OwnWakes;
 use super::{LostConnections, ServerLimits, https};
 use crate::http::shortcut::Routes;
@@ -87,14 +88,16 @@ impl Connections {
         };
         let connections = Arc::clone(self);
         tasks.spawn(async move {
-            connections.serve(stream, peer).await;
+            let change = Change::default();
+            connections.serve(stream, peer, &change).await;
+            change.finish().await;
             drop(permit);
         });
     }
 
     /// Serves a connection until it ends. An error only ends the connection: the client disconnected, was too slow, or
     /// doesn't speak HTTP.
-    async fn serve(&self, stream: TcpStream, peer: SocketAddr) {
+    async fn serve<'a>(&'a self, stream: TcpStream, peer: SocketAddr, change: &Change<'a>) {
         // Turn off Nagle's algorithm, so that a small response doesn't wait for the previous response's ACK.
         if stream.set_nodelay(true).is_err() {
             return;
@@ -114,7 +117,8 @@ impl Connections {
                 if self.tls.is_some() {
                     https::mark_request(request.headers_mut());
                 }
-                Either::Right(self.routes.answer(request, peer).map(uncached_by_default))
+                let (is_change, handler) = (must_finish(&request), self.routes.answer(request, peer));
+                Either::Right(if is_change { change.begin(handler) } else { handler }.map(uncached_by_default))
             };
             response.map(|response| Ok::<_, Infallible>(self.finish(response)))
         });

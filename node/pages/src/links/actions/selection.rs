@@ -1,5 +1,7 @@
 //! Resolves "select all" in the list or the bin to link codes, and codes to short URLs for display.
 
+use std::collections::HashSet;
+
 use indexmap::IndexSet;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::find_link::find;
@@ -28,26 +30,43 @@ pub(super) struct LastDeletion {
     pub(super) since: UnixMs,
 }
 
+/// The links that the user has agreed to change. `None` before the confirmation page.
+struct Counted<'a>(Option<HashSet<&'a str>>);
+
+impl<'a> Counted<'a> {
+    fn new(codes: Option<&'a str>) -> Self {
+        Self(codes.map(|codes| codes.split(' ').collect()))
+    }
+
+    fn includes(&self, code: &str) -> bool {
+        self.0.as_ref().is_none_or(|codes| codes.contains(code))
+    }
+
+    fn has_more_than(&self, found: usize) -> bool {
+        self.0.as_ref().is_none_or(|codes| codes.len() > found)
+    }
+}
+
 impl ActionForm {
-    /// Fills `code` with all links that match the filter. For a restore, also returns the most recent bulk deletion,
-    /// unless that covers the whole selection.
+    /// Fills `code` with all links that match the filter, and that the confirmation page has counted, if there was one.
+    /// For a restore, also returns the most recent bulk deletion, unless that covers the whole selection.
     pub(super) async fn select_all(&mut self, api: &Api, session: &Session) -> Result<Option<LastDeletion>, Problem> {
-        self.counted_at.get_or_insert(UnixMs::from_clock(api.clock.unix_ms()).get());
         let filter = Filter::parse(&self.list)?;
         if self.action == Action::Restore {
             return self.select_in_bin(api, session, &filter).await;
         }
-        let (reader, mut codes, mut cursor) = (session.permit()?, IndexSet::new(), Some(String::new()));
+        let (reader, counted) = (session.permit()?, Counted::new(self.counted.as_deref()));
+        let (mut codes, mut cursor) = (IndexSet::new(), Some(String::new()));
         while let Some(from) = cursor {
             let found = filter.read(api, &reader, &from, MANY).await?;
-            let counted = found.links.iter().filter(|(link, _)| Some(link.created_at.get()) <= self.counted_at);
-            codes.extend(counted.map(|(link, _)| api.code_of(link.key, None)));
+            let matching = found.links.iter().map(|(link, _)| api.code_of(link.key, None));
+            codes.extend(matching.filter(|code| counted.includes(code)));
             if codes.len() > MAX_SELECTED {
                 let most = number(MAX_SELECTED as u64);
                 let detail = format!("over {most} links match, so nothing was changed; narrow the list down first");
                 return Err(Problem::new(ProblemKind::InvalidField, detail));
             }
-            cursor = found.next;
+            cursor = found.next.filter(|_| counted.has_more_than(codes.len()));
         }
         self.code = codes.into_iter().collect();
         Ok(None)
@@ -63,23 +82,25 @@ impl ActionForm {
     ) -> Result<Option<LastDeletion>, Problem> {
         let (reader, whose) =
             (session.permit()?, if filter.is_for_all() { Whose::All } else { own_links(api, session.identity.caller) });
-        let period = self.deleted_since.unwrap_or(i64::MIN)..=self.counted_at.unwrap_or(i64::MAX);
-        let mut found: Vec<(_, UnixMs, Option<String>)> = Vec::new();
+        let (since, counted) = (self.deleted_since.unwrap_or(i64::MIN), Counted::new(self.counted.as_deref()));
+        let mut found: Vec<(String, UnixMs, Option<String>)> = Vec::new();
         let mut after = None;
         loop {
             let page = api.links.list_bin(&reader, whose, after, MANY).await?;
-            let meant = page
-                .links
-                .into_iter()
-                .filter(|(link, binned)| period.contains(&binned.deleted_at.get()) && may_restore(link, reader.caller));
-            found.extend(meant.map(|(link, binned)| (link.key, binned.deleted_at, binned.deleted_by)));
-            after = page.next.filter(|next| found.len() < MAX_SELECTED && next.created_at.get() >= *period.start());
+            for (link, binned) in page.links {
+                let code = api.code_of(link.key, None);
+                if binned.deleted_at.get() >= since && may_restore(&link, reader.caller) && counted.includes(&code) {
+                    found.push((code, binned.deleted_at, binned.deleted_by));
+                }
+            }
+            let needs_more = found.len() < MAX_SELECTED && counted.has_more_than(found.len());
+            after = page.next.filter(|next| needs_more && next.created_at.get() >= since);
             if after.is_none() {
                 break;
             }
         }
         found.truncate(MAX_SELECTED);
-        self.code = found.iter().map(|(key, ..)| api.code_of(*key, None)).collect();
+        self.code = found.iter().map(|(code, ..)| code.clone()).collect();
         let mut deletions =
             found.chunk_by(|(_, later, by), (_, at, other)| by == other && later.get() - at.get() < TOGETHER);
         let last = deletions.next().filter(|last| last.len() < found.len()).unwrap_or_default();
