@@ -4,6 +4,7 @@
 //                                    It is sent from here, so that it stays if no page of Stint comes back.
 //   <form data-edited>               has such edits from the start, because the server has refused them
 //   <input id="tags" list="name">    suggests the list's tags after each comma too
+//   <select name="zone">             converts the times that weren't edited to the chosen zone
 //   <summary><span class="values">   gets the edited values of its group when that is folded
 
 /** Longer than Stint and its proxy wait. */
@@ -102,6 +103,43 @@ function suggestTags() {
   suggest();
 }
 
+/** The names of the inputs for a day, its time and the stored moment, and the time that a day alone means. */
+const MOMENTS = [
+  ["valid_from", "valid_time", "valid_exact", "00:00:00.000"],
+  ["expires_at", "expires_time", "expires_exact", "23:59:59.999"],
+  ["rule_local_from", "rule_from_time", "rule_from", "00:00:00.000"],
+  ["rule_local_until", "rule_until_time", "rule_until", "23:59:59.999"],
+];
+
+/** @param {string} name */
+const inputs = (name) => [...document.getElementsByName(name)].filter((input) => input instanceof HTMLInputElement);
+
+/**
+ * The values of the inputs for a day and its time, as the server writes them.
+ *
+ * @param {Date} moment
+ * @param {string} timeZone
+ * @param {string} wholeDay
+ */
+function localFields(moment, timeZone, wholeDay) {
+  // Swedish has the format of ISO 8601.
+  const [day, time] = moment.toLocaleString("sv", { timeZone }).split(" ");
+  return [day, time + moment.toISOString().slice(19, 23) === wholeDay ? "" : time.slice(0, 5)];
+}
+
+/** @param {string} zone */
+function showTimesIn(zone) {
+  const [shown] = inputs("shown_zone");
+  for (const [dayName, timeName, exactName, wholeDay] of MOMENTS) {
+    for (const [at, exact] of inputs(exactName).entries()) {
+      const [day, time, moment] = [inputs(dayName)[at], inputs(timeName)[at], new Date(exact.value)];
+      if (Number.isNaN(moment.getTime()) || `${[day.value, time.value]}` !== `${localFields(moment, shown.value, wholeDay)}`) continue;
+      [day.value, time.value] = localFields(moment, zone, wholeDay);
+    }
+  }
+  shown.value = zone;
+}
+
 /**
  * A field's value for the heading of its group. Empty if it has none.
  *
@@ -119,6 +157,9 @@ function describe(field) {
 
 document.addEventListener("input", ({ target }) => {
   if (target instanceof Element) target.closest(".groups > details")?.classList.add("edited");
+});
+document.addEventListener("change", ({ target }) => {
+  if (target instanceof HTMLSelectElement && target.name === "zone") showTimesIn(target.value);
 });
 document.addEventListener("toggle", ({ target }) => {
   if (!(target instanceof HTMLDetailsElement && target.matches(".edited:not([open])"))) return;

@@ -75,6 +75,8 @@ pub enum Field {
     Utm,
     /// Whether the link has options, such as a password, for which the table has no column.
     HasOptions,
+    /// The hashes from which an update tells the edited cells of a table that Stint has saved.
+    SavedCells,
     /// The column isn't imported.
     Ignore,
 }
@@ -84,7 +86,7 @@ pub enum Field {
 #[error("use one of {}", Field::all().map(|field| field.to_string()).collect::<Vec<_>>().join(", "))]
 pub struct UnknownField;
 
-const FIELDS: [(Field, &str); 35] = [
+const FIELDS: [(Field, &str); 36] = [
     (Field::Url, "url"),
     (Field::Alias, "alias"),
     (Field::ShortUrl, "short_url"),
@@ -119,12 +121,13 @@ const FIELDS: [(Field, &str); 35] = [
     (Field::AndroidUrl, "android_url"),
     (Field::Utm, "utm"),
     (Field::HasOptions, "has_options"),
+    (Field::SavedCells, "saved_cells"),
     (Field::Ignore, "ignore"),
 ];
 
 /// Each field with two lists of [`plain`] headings. Every column in the first list gets the field. If there is none,
 /// the earliest match in the second list gets it. So `url` is the target, unless there is also a `long_url`.
-pub(crate) const NAMES: [(Field, &str, &str); 34] = [
+pub(crate) const NAMES: [(Field, &str, &str); 35] = [
     (
         Field::Url,
         "",
@@ -188,6 +191,7 @@ pub(crate) const NAMES: [(Field, &str, &str); 34] = [
         "",
     ),
     (Field::HasOptions, "", "hasoptions"),
+    (Field::SavedCells, "", "savedcells"),
 ];
 
 impl Field {

@@ -29,6 +29,7 @@ pub mod redirect;
 pub mod redis_key;
 pub mod resumption;
 pub mod retyping;
+pub mod saved_cells;
 pub mod search_text;
 pub mod short_domain;
 pub mod social;

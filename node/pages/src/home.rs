@@ -146,7 +146,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     if let Some(refusal) = refusal {
         return Ok(refusal);
     }
-    let mut home = Home::new(&api, session.as_ref(), parse_fields(&fields)?, &zone);
+    let mut home = Home::new(&api, session.as_ref(), parse_fields::<LinkForm>(&fields)?.in_chosen_zone(), &zone);
     home.editor.is_unsaved = !home.editor.form.url.is_empty();
     home.is_separate = !submission.separate.is_empty();
     home.editor.has_password = !submission.needs_password.is_empty();

@@ -4,6 +4,7 @@
 
 mod differences;
 mod form;
+mod once;
 mod preview;
 mod reading;
 mod results;

@@ -55,8 +55,12 @@ pub(super) struct LinkForm {
     pub(super) utm_content: String,
     /// The time zone of the form's dates and times.
     pub(super) zone: String,
+    /// The zone in which the page has shown the stored times. Without scripts, that stays when `zone` is changed.
+    pub(super) shown_zone: String,
     pub(super) valid_from: String,
     pub(super) valid_time: String,
+    /// The stored time behind `valid_from` and `valid_time`, in RFC 3339.
+    pub(super) valid_exact: String,
     pub(super) expires_at: String,
     pub(super) expires_time: String,
     /// The stored time behind `expires_at` and `expires_time`, in RFC 3339.
@@ -119,6 +123,7 @@ impl LinkForm {
         let tick = |is_set: bool| if is_set { TICKED.to_owned() } else { String::new() };
         let target = url.as_str();
         let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(target);
+        let valid_exact = valid_from.map_or_else(String::new, |exact| exact.to_string());
         let (valid_from, valid_time) = Moment::Start.fields(*valid_from, zone);
         let (expires_day, expires_time) = Moment::End.fields(*expires_at, zone);
         let mut form = Self {
@@ -135,6 +140,7 @@ impl LinkForm {
             zone: zone.name().to_owned(),
             valid_from,
             valid_time,
+            valid_exact,
             expires_at: expires_day,
             expires_time,
             expires_exact: expires_at.map_or_else(String::new, |exact| exact.to_string()),
@@ -166,6 +172,11 @@ impl LinkForm {
         let (rows, expired_url) = form.other_targets(&form.original_url, &form.url);
         form.set_rows(rows);
         Self { expired_url, ..form }
+    }
+
+    /// The time in "Works from".
+    fn start(&self, zone: &Zone) -> Result<Option<UnixMs>, Problem> {
+        Moment::Start.read(&self.valid_from, &self.valid_time, self.valid_exact.parse().ok(), zone)
     }
 
     /// The time in "Works until".
@@ -289,8 +300,7 @@ impl LinkForm {
         zone: &Zone,
     ) -> Result<UpdateLinkRequest, Problem> {
         let old_start = content.options.valid_from;
-        let start = Moment::Start.read(&self.valid_from, &self.valid_time, old_start, zone)?;
-        let end = self.end(zone)?;
+        let (start, end) = (self.start(zone)?, self.end(zone)?);
         let (rows, address) = self.other_targets(content.url.as_str(), target);
 
         // Only new times are checked, so that a link with odd times from the API can still get another title.

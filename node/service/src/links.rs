@@ -7,6 +7,7 @@ mod hand_over;
 mod history;
 mod reset;
 mod row_names;
+mod saved_row;
 mod update_row;
 
 use std::sync::Arc;
@@ -35,6 +36,7 @@ pub use self::bin::may_restore;
 pub use self::field_set::FieldSet;
 pub use self::hand_over::HandOverRefusal;
 pub use self::history::LinkHistory;
+pub use self::saved_row::SinceSaved;
 pub(crate) use self::update_row::UpdatedRow;
 pub use self::update_row::{RowMode, Update, UpdateDetails};
 use super::audit::{AuditLog, ChangeError};

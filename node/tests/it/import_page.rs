@@ -101,7 +101,7 @@ async fn an_owner_previews_an_export_on_one_node_and_imports_it_once_on_another(
     assert_eq!(first.links().await, 0);
 
     let (done, again) = tokio::join!(second.confirm(&preview, &[]), first.confirm(&preview, &[]));
-    let (done, again) = if done.text().contains("No new links") { (again, done) } else { (done, again) };
+    let (done, again) = if done.text().contains("Imported 4 links") { (done, again) } else { (again, done) };
     says(&done, 200, "Imported 4 links");
     // Each of these nodes has its own address in its short URLs.
     let on_any_node = |page| results(page).replace(&fleet.nodes[0].base, &fleet.nodes[1].base);
@@ -150,7 +150,7 @@ async fn the_rest_of_an_import_can_follow_when_the_rate_limit_allows_it() {
     assert_eq!(person.links().await, 2);
     // Each API key has its own rate limit.
     let later = Person::of(&node.client(), &LINKS).await;
-    says(&later.confirm(&partly, &[]).await, 200, "Imported 3 links");
+    says(&later.confirm(&partly, &[]).await, 200, "Imported 1 link");
     assert_eq!(person.links().await, 3);
 }
 
@@ -255,4 +255,49 @@ async fn a_heading_above_the_header_row_is_suggested_for_its_column() {
     let preview = person.submit(&[&[("file", file)], &choices[..]].concat()).await;
     says(&preview, 200, "needs a password");
     says(&person.confirm(&preview, &choices).await, 200, "Skipped as a comment: line 3");
+}
+
+#[tokio::test]
+async fn a_corrected_file_adds_only_its_new_rows_and_those_whose_links_were_deleted() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let import = async |rows: &str| {
+        let preview = person.submit(&[("file", &format!("url,title,expires_at,max_visits\n{rows}"))]).await;
+        (person.confirm(&preview, &[]).await, preview)
+    };
+    let equal = "https://example.com/a,Poster,,\n".repeat(3);
+    let (done, preview) = import(&format!("broken,B,,\n{equal}https://example.com/c,C,2040-01-31,\n")).await;
+    says(&done, 200, "Imported 4 links");
+    assert!(!preview.text().contains("every other file"));
+    // The spreadsheet has sorted the rows, and written the date in its own way.
+    let corrected = format!("https://example.com/c,C,31.01.2040,\nhttps://example.com/b,B,,\n{equal}");
+    says(&import(&corrected).await.0, 200, "Imported 1 link");
+    for _ in 0..2 {
+        let code = person.client.get("/api/v1/links?q=Poster").await.json()["links"][0]["code"].take();
+        person.client.delete(&format!("/api/v1/links/{}", code.as_str().unwrap())).await;
+        says(&import(&corrected).await.0, 200, "Imported 1 link");
+        assert_eq!(person.links().await, 5);
+    }
+
+    let voucher = "https://example.com/gift,Voucher,,1\n";
+    for (rows, links) in [(2, 7), (2, 7), (3, 10)] {
+        says(&import(&voucher.repeat(rows)).await.1, 200, "get new links from every other file");
+        assert_eq!(person.links().await, links);
+    }
+}
+
+#[tokio::test]
+async fn the_preview_of_an_old_table_says_what_is_kept_and_what_is_lost() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    person.client.create(&json!({ "url": "https://example.com/old", "alias": "sale", "title": "Saved" })).await;
+    let table = person.client.with_key(None).get_with("/ui/links.csv", &[("cookie", &person.cookie)]).await;
+    let newer = json!({ "url": "https://example.com/new", "title": "Theirs" });
+    person.client.patch("/api/v1/links/sale", &newer).await;
+    let preview = person.submit(&[("file", &table.text().replace("Saved", "Mine")), ("update", "yes")]).await;
+    says(&preview, 200, "The newer “url” stays");
+    says(&preview, 200, "“title” was also changed since the file was saved");
+    person.confirm(&preview, &[("update", "yes")]).await;
+    let link = person.client.get("/api/v1/links/sale").await.json();
+    assert_eq!([&link["url"], &link["title"]], ["https://example.com/new", "Mine"]);
 }

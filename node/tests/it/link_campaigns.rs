@@ -52,3 +52,20 @@ async fn two_hundred_campaigns_are_exact_and_more_are_marked_as_cut() {
     assert_eq!((&groups["utm_campaign"][0]["cut"], &groups["utm_source"][0]["cut"]), (&json!(true), &json!(null)));
     assert_eq!(client.get(&last).await.json()["cut"], true);
 }
+
+#[tokio::test]
+async fn a_phone_number_or_an_address_gets_no_campaign() {
+    let node = TestNode::start().await;
+    let mut browser = Browser::signed_in(&node.client(), &node.key).await;
+    for (alias, url) in
+        [("call", "tel:+4912345"), ("text", "SMS:+4912345"), ("write", "mailto:a@example.com?subject=Hi")]
+    {
+        browser.submit("/ui/shorten", &[("url", url), ("alias", alias), ("utm_campaign", "fall")]).await;
+        let table = format!("alias,url,utm_campaign\n{alias}-2,{url},fall\n");
+        let (_, _, said) = crate::import_products::import(&node, &node.key, table, &[]).await;
+        assert!(said.contains("gets no UTM parameters"), "{said}");
+        for name in [alias.to_owned(), format!("{alias}-2")] {
+            assert_eq!(node.visitor().location(&name).await, url);
+        }
+    }
+}

@@ -4,6 +4,7 @@ mod exports;
 mod form;
 mod offers;
 mod untouched;
+mod zones;
 
 use serde_json::json;
 

@@ -130,3 +130,15 @@ async fn select_all_asks_about_a_link_that_the_list_did_not_show_even_if_the_num
     shop.create(&json!({ "url": "https://example.com/other" })).await;
     assert!(browser.submit("/ui/selection", &form).await.text().contains("Tag this link?"));
 }
+
+#[tokio::test]
+async fn a_search_that_is_too_short_says_so() {
+    let node = TestNode::start().await;
+    let (browser, shop) = Browser::of_shop(&node.client()).await;
+    shop.create(&json!({ "url": "https://example.com/", "title": "Report Q3 2026" })).await;
+    for (query, is_explained) in [("Q3", true), ("Q4+2026", false)] {
+        let page = browser.open(&format!("/ui/links?q={query}")).await;
+        assert!(page.text().contains("Nothing found"));
+        assert_eq!(page.text().contains("must match a whole name"), is_explained);
+    }
+}

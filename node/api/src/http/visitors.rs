@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use axum::http::{HeaderMap, HeaderValue, header};
+use axum::http::{HeaderMap, HeaderValue, Uri, header};
 use stint_clicks::{Agent, Profile};
 
 use super::state::IdApi;
@@ -17,6 +17,22 @@ pub(super) const SCAN_MARKER: &str = "_qr";
 /// Whether this parameter of a query is the [`SCAN_MARKER`]. Forms and some apps add a `=`.
 pub(super) fn is_scan_marker(parameter: &str) -> bool {
     matches!(parameter.strip_prefix(SCAN_MARKER), Some("" | "="))
+}
+
+/// The same, also with the plus that asks for a preview.
+pub(super) fn is_of_scan(parameter: &str) -> bool {
+    is_scan_marker(without_plus(parameter).unwrap_or(parameter))
+}
+
+/// Whether somebody has added a plus to the address of a QR code, which ends with the [`SCAN_MARKER`].
+#[inline]
+pub(super) fn previews_scan(uri: &Uri) -> bool {
+    uri.query().and_then(without_plus).and_then(|query| query.rsplit('&').next()).is_some_and(is_scan_marker)
+}
+
+/// The text before a final plus. `None` if there is none.
+pub(super) fn without_plus(text: &str) -> Option<&str> {
+    ["+", "%2B", "%2b"].iter().find_map(|plus| text.strip_suffix(plus))
 }
 
 /// Whether the client is a browser that wants a page.

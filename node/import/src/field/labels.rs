@@ -52,6 +52,7 @@ impl Field {
             Self::AndroidUrl => "Target for Android",
             Self::Utm => "Campaign (UTM)",
             Self::HasOptions => "Whether it has options",
+            Self::SavedCells => "Which cells were edited",
             Self::Ignore => "Not imported",
         }
     }

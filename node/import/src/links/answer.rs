@@ -49,6 +49,12 @@ pub struct Change {
     pub last_changed_by: Option<String>,
     /// Why a new expiry has no effect.
     pub warning: Option<String>,
+    /// The fields that were changed since the table was saved, and keep that value, because their cells weren't edited.
+    pub unedited: Vec<String>,
+    /// The fields that were changed since the table was saved, and get the value of an edited cell.
+    pub overwritten: Vec<String>,
+    /// The link was deleted, and the row has no edits.
+    pub stays_deleted: bool,
 }
 
 impl Answer {
@@ -65,6 +71,11 @@ impl Answer {
         let mut names = request.names_in_update();
         let is_used = |name: &&str| self.change.ignored_names.iter().all(|ignored| ignored != name);
         names.next().into_iter().chain(names.filter(is_used)).collect()
+    }
+
+    /// Whether an earlier request with the same idempotency key has created this link, which was deleted since.
+    pub fn was_deleted_since(&self) -> bool {
+        self.problem.as_ref().is_some_and(|problem| problem.kind.ends_with("/link-deleted"))
     }
 
     /// Whether an earlier request with the same idempotency key has created this link, with other values.

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use stint_model::domain::target_url::around_query;
+use stint_model::domain::target_url::{around_query, takes_campaign};
 
 use super::notes::Note;
 use crate::address::decode;
@@ -39,6 +39,10 @@ pub(super) fn overridden(url: &str, own: &str) -> String {
 
 /// Adds UTM parameters to the target. A parameter that the target already has keeps its value.
 pub(super) fn add(url: &str, parameters: &[(String, String)], notes: &mut Vec<Note>) -> String {
+    if !takes_campaign(url) {
+        notes.push(Note::CampaignLeftOut);
+        return url.to_owned();
+    }
     let readable = |value: &str| decode(&value.replace('+', " ")).into_owned();
     let own: HashMap<&str, &str> = around_query(url).1.split('&').filter_map(|part| part.split_once('=')).collect();
     let mut added = Vec::new();

@@ -14,8 +14,8 @@ use super::draft::{Draft, unknown};
 use super::names::NameReader;
 use super::notes::Note;
 use super::options::Options;
-use super::row::{Origin, Row};
-use super::update::{clearable, fields_of_cells, keep_target, keep_unedited_texts, mark_as_update};
+use super::row::{Origin, Row, content_of};
+use super::update::{clearable, fields_of_cells, keep_target, keep_unedited_cells, mark_as_update};
 use crate::field::{Field, plain};
 use crate::plan::UNCALCULATED;
 use crate::plan::cells::{Unclear, count, flag, is_any, is_formula_error, is_placeholder};
@@ -106,9 +106,7 @@ impl Converter {
             draft.notes.extend(differences(mapping.product, link));
             if self.options.update {
                 mark_as_update(link, &fields_of_cells(mapping, cells), lost_password.is_some());
-                if mapping.may_be_saved_table {
-                    keep_unedited_texts(link, mapping, cells);
-                }
+                keep_unedited_cells(link, draft.saved_cells.as_deref(), mapping, cells);
             }
         }
         let siblings = links.as_mut().map(|links| links.split_off(links.len().min(1))).unwrap_or_default();
@@ -116,7 +114,8 @@ impl Converter {
         let size = size + siblings.iter().map(|link| size + link.to_string().len()).sum::<usize>();
         draft.notes.sort_unstable();
         draft.notes.dedup();
-        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed };
+        let content = self.options.recognises_rows.then(|| content_of(cells));
+        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed, content };
         let mut row = Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) };
         if self.keeps_targets(mapping) {
             keep_target(&mut row);
@@ -216,9 +215,8 @@ impl Converter {
             Field::SocialImage => draft.social("image", text, product),
             Field::RedirectStatus => draft.redirect_status(cell),
             Field::AliasLength => {
-                let number =
-                    count(cell, self.options.decimal_mark).map_err(|_| unknown(cell, "a whole number", column))?;
-                draft.link.set("alias_length", number);
+                let number = count(cell, self.options.decimal_mark);
+                draft.link.set("alias_length", number.map_err(|_| unknown(cell, "a whole number", column))?);
             }
             Field::Tags => draft.tags(cell, product),
             Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
@@ -242,6 +240,7 @@ impl Converter {
                 return Err(Refusal::invalid("the rule has conditions, which a link would lose"));
             }
             Field::Ignore if tells_of_rule(column, cell) => draft.notes.push(Note::RedirectRules),
+            Field::SavedCells if self.options.update => draft.remember_saved_cells(cell)?,
             Field::HasOptions if self.options.update => draft.lacks_options = flag(cell) != Some(false),
             Field::HasOptions if flag(cell) != Some(false) => {
                 return Err(Refusal::invalid(

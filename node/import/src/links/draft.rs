@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 use stint_model::domain::hosts::{is_private, is_shortener};
+use stint_model::domain::saved_cells::SavedCells;
 use stint_model::domain::spreadsheet::unquote;
 use stint_model::domain::target_url::TargetUrl;
 
@@ -31,6 +32,8 @@ pub(super) struct Draft {
     pub(super) is_deleted: bool,
     /// Whether the link has options for which the table has no column.
     pub(super) lacks_options: bool,
+    /// In an update: the cell `saved_cells`.
+    pub(super) saved_cells: Option<String>,
     pub(super) clicks: Option<u64>,
     pub(super) visits: Option<u64>,
     /// Why the clicks or visits can't be read.
@@ -132,6 +135,12 @@ impl Draft {
         if !tags.is_empty() {
             self.link.set("tags", tags);
         }
+    }
+
+    pub(super) fn remember_saved_cells(&mut self, cell: &str) -> Result<(), Refusal> {
+        cell.parse::<SavedCells>().map_err(|error| Refusal::invalid(error.to_string()))?;
+        self.saved_cells = Some(cell.to_owned());
+        Ok(())
     }
 
     pub(super) fn disable(&mut self, status: u16, reason: Option<&str>) {

@@ -135,7 +135,19 @@ impl Effect {
 
     /// Whether a list of differences has this link.
     pub fn is_listed(&self) -> bool {
-        self.kind != EffectKind::Unchanged || !self.ignored.is_empty()
+        self.kind != EffectKind::Unchanged || !self.ignored.is_empty() || !self.since_saved().is_empty()
+    }
+
+    /// What becomes of the changes that were made since the table was saved. Each text has a heading.
+    pub fn since_saved(&self) -> Vec<(&'static str, String)> {
+        let Change { unedited, overwritten, stays_deleted, .. } = &self.change;
+        let kept = unedited.iter().map(|field| format!("the newer `{field}` stays, because its cell wasn't edited"));
+        let kept =
+            kept.chain(stays_deleted.then(|| "the link stays deleted, because its row wasn't edited".to_owned()));
+        let lost = overwritten
+            .iter()
+            .map(|field| format!("`{field}` was also changed since the file was saved; the file wins"));
+        kept.map(|text| ("kept", text)).chain(lost.map(|text| ("conflict", text))).collect()
     }
 
     /// Each changed field, with its values as `words` writes them, if they are known. A password never has values.
@@ -177,6 +189,7 @@ impl Effect {
             None => format!("  {field}: gets a new value"),
         }));
         lines.extend(self.ignored.iter().map(|words| format!("  ignored: {words}")));
+        lines.extend(self.since_saved().into_iter().map(|(heading, text)| format!("  {heading}: {text}")));
         lines.join("\n")
     }
 }

@@ -70,6 +70,8 @@ pub enum Note {
     HistoryStays,
     /// The row has UTM parameters, but no target to add them to.
     CampaignWithoutTarget,
+    /// The row has UTM parameters, but its target is a phone number or an email address.
+    CampaignLeftOut,
     /// The short URL is on the public URL's host, but not below its path.
     OutsideBase,
     /// The column `domain` and the short URL name different short domains.
@@ -156,6 +158,7 @@ impl fmt::Display for Note {
             Self::RulesStay => "if the link exists, it keeps its rules and its targets for devices",
             Self::HistoryStays => "the link exists, so the row's clicks, visits and creation date are ignored",
             Self::CampaignWithoutTarget => "without a column of targets, the UTM columns are ignored",
+            Self::CampaignLeftOut => "a phone number or an email address gets no UTM parameters",
             Self::OutsideBase => "the short URL lacks the path of Stint's public URL, so that path is added",
             Self::DomainIgnored => "the cell `domain` is ignored, because the short URL has another domain",
             Self::FormulaError => "a cell with a formula's error, such as #N/A, is ignored",

@@ -74,9 +74,23 @@ pub(super) fn keep_target(row: &mut Row) {
     }
 }
 
+/// Lets the server skip the cells that weren't edited in a table from "Save as CSV".
+pub(super) fn keep_unedited_cells(
+    request: &mut Record,
+    saved: Option<&str>,
+    mapping: &Mapping,
+    cells: &[Cow<'_, str>],
+) {
+    if let Some(saved) = saved.filter(|_| request.get("mode").is_some()) {
+        request.set_mode("saved_cells", saved);
+    } else if mapping.may_be_saved_table {
+        keep_unedited_texts(request, mapping, cells);
+    }
+}
+
 /// Keeps a link's texts if their cells are still as "Save as CSV" wrote them. Without its other columns, that table
 /// looks hand-made, and is read differently: `a|b` as two tags, `N/A` as no notes, and a title without double spaces.
-pub(super) fn keep_unedited_texts(request: &mut Record, mapping: &Mapping, cells: &[Cow<'_, str>]) {
+fn keep_unedited_texts(request: &mut Record, mapping: &Mapping, cells: &[Cow<'_, str>]) {
     let mut unedited = Map::new();
     for (column, cell) in mapping.columns.iter().zip(cells).filter(|(it, cell)| it.field.is_text() && !cell.is_empty())
     {

@@ -4,8 +4,9 @@
 use crate::field::Field;
 
 /// The sets of headings that identify each product. A heading with a capital letter must match exactly.
-const PRODUCTS: [(Product, &str); 18] = [
+const PRODUCTS: [(Product, &str); 19] = [
     (Product::Stint, "shorturl hasoptions"),
+    (Product::Stint, "shorturl savedcells"),
     (Product::Polr, "shorturl longurl secretkey"),
     (Product::Bitly, "customlink"),
     (Product::Bitly, "custombitlinks"),

@@ -50,6 +50,11 @@ pub fn search_terms(typed: &str) -> Vec<Words> {
     terms
 }
 
+/// Whether a search for this finds only links that have it as a whole name, title or tag.
+pub fn needs_whole_field(typed: &str) -> bool {
+    !typed.trim().is_empty() && is_short(typed.trim())
+}
+
 impl Words {
     fn new(typed: &str, convert: fn(&str) -> String) -> Self {
         let mut words: Vec<String> = typed.split_whitespace().map(convert).map(normalize).collect();

@@ -10,9 +10,11 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use idna::punycode;
+use idna::uts46::{AsciiDenyList, Hyphens, Uts46};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use unicode_security::{RestrictionLevel, RestrictionLevelDetection as _, skeleton};
 use url::Url;
 
 use self::parts::{Parts, encode, split_scheme};
@@ -185,12 +187,32 @@ impl TargetUrl {
         (before, host, after)
     }
 
-    /// The host with Punycode decoded. `None` if it can't be decoded, or is much longer than a real one.
+    /// The host with Punycode decoded, except in labels that could be mistaken for others. `None` if it can't be decoded,
+    /// or is much longer than a real one.
     pub fn readable_host(&self) -> Option<String> {
         let host = Some(Parts::split(&self.0)?.host).filter(|host| host.len() <= MAX_READABLE_HOST)?;
-        let (readable, outcome) = idna::domain_to_unicode(host);
-        outcome.is_ok().then_some(readable)
+        let (readable, outcome) = Uts46::new().to_user_interface(
+            host.as_bytes(),
+            AsciiDenyList::EMPTY,
+            Hyphens::Allow,
+            |label, top_level, _| !is_look_alike(label, top_level),
+        );
+        outcome.is_ok().then(|| readable.into_owned())
     }
+}
+
+/// The checks of UTS #39 that browsers make: for unusual characters, mixed scripts, and letters that all look like ASCII.
+/// The last is harmless below a top-level domain that isn't ASCII either.
+fn is_look_alike(label: &[char], top_level: &[char]) -> bool {
+    let label = String::from_iter(label);
+    !label.as_str().check_restriction_level(RestrictionLevel::HighlyRestrictive)
+        || (top_level.iter().all(char::is_ascii) && skeleton(&label).all(|letter| letter.is_ascii()))
+}
+
+/// Whether UTM parameters can be added to this URL. They would become a part of a phone number or an address.
+pub fn takes_campaign(url: &str) -> bool {
+    let scheme = url.trim_start().split(':').next().unwrap_or_default();
+    !["tel", "sms", "mailto"].iter().any(|known| known.eq_ignore_ascii_case(scheme))
 }
 
 /// Splits a URL into what comes before the question mark, the query, and the fragment with its `#`.

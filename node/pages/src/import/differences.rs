@@ -6,6 +6,7 @@ use stint_api::http::html::format::{sentence, time};
 use stint_import::{Effect, EffectKind, Excerpt, Outcome, Row};
 use stint_model::domain::timestamp::UnixMs;
 
+use super::preview::heading;
 use super::reading::with_quotation_marks;
 use crate::changes::{label, words};
 
@@ -28,7 +29,8 @@ pub(super) struct ListedLink {
     pub(super) target: String,
     /// The label of each changed field, and its values if they can be shown.
     pub(super) fields: Vec<(String, Option<Excerpt>)>,
-    pub(super) ignored: Vec<String>,
+    /// What stays as it is, and which newer values are lost, each with a heading.
+    pub(super) remarks: Vec<(String, String)>,
 }
 
 impl Differences {
@@ -52,6 +54,7 @@ impl Differences {
 impl ListedLink {
     fn new(line: u64, effect: &Effect) -> Self {
         let fields = effect.differences(on_one_line).into_iter();
+        let remarks = effect.ignored.iter().map(|text| ("ignored", text.clone())).chain(effect.since_saved());
         Self {
             line,
             short_url: effect.short_url.clone(),
@@ -60,7 +63,7 @@ impl ListedLink {
             last_change: effect.last_change(|at| at.parse::<UnixMs>().map_or_else(|_| at.to_owned(), time)),
             target: effect.target.clone(),
             fields: fields.map(|(field, excerpt)| (label(field).to_owned(), excerpt)).collect(),
-            ignored: effect.ignored.iter().map(|text| sentence(&with_quotation_marks(text))).collect(),
+            remarks: remarks.map(|(kind, text)| (heading(kind), sentence(&with_quotation_marks(&text)))).collect(),
         }
     }
 }

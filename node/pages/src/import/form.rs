@@ -139,10 +139,10 @@ impl Upload {
         STANDARD.encode(&self.input)
     }
 
-    /// A hash of only the input and the sheet, so that importing again with other settings creates no duplicates.
-    pub(super) fn idempotency_key(&self) -> String {
+    /// A hash of only the input and the sheet, so that other settings don't make it another file.
+    pub(super) fn file_hash(&self) -> String {
         let hash = Sha256::new_with_prefix(Sha256::digest(&self.input)).chain_update(self.choices.sheet.trim());
-        format!("upload-{}", hex::encode(&hash.finalize()[..16]))
+        hex::encode(hash.finalize())
     }
 }
 
@@ -173,6 +173,7 @@ impl Choices {
             sheet: given(&self.sheet),
             max_unpacked: Some(MAX_UNPACKED),
             finds_duplicates: true,
+            recognises_rows: true,
             domains,
             ..Options::default()
         })

@@ -17,6 +17,8 @@ const EXAMPLES: usize = 5;
 pub(super) const LISTED: usize = 100;
 /// The longest column name, in bytes, that the user can map to a link field. Longer names are only listed.
 const LONGEST_NAME: usize = 300;
+const VOUCHERS: &str = "Rows with a visit limit or a password get new links from every other file. If you correct this \
+                        file after its import, remove the rows that were imported.";
 
 #[derive(Template)]
 #[template(path = "import_preview.html")]
@@ -135,6 +137,8 @@ impl Found {
             samples: column.samples.iter().map(|cell| shown(cell)).collect(),
         });
         let mut notes = notes(&summary, layout);
+        let is_voucher = |row: &Row| row.is_personal() && row.requests().any(|link| link.get("alias").is_none());
+        notes.extend(rows.iter().any(is_voucher).then(|| VOUCHERS.to_owned()));
         notes.extend((layout.columns.len() > LISTED).then(|| format!("Only the first {LISTED} columns are listed.")));
         Self {
             source: shown(&in_own_words(&layout.source)),

@@ -12,16 +12,16 @@ use stint_api::http::html::format::{number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
 use stint_api::http::new_links::drafts::create_rows;
 use stint_api::http::state::{Api, RequestId};
-use stint_import::{Answer, EffectKind, Made, Outcome, Record, Row, Summary};
+use stint_import::{Answer, EffectKind, Made, Outcome, Row, Summary};
 use stint_model::domain::spreadsheet::{safe, safe_url};
 use stint_model::ports::entropy::random_128;
-use stint_service::bulk::repeated_rows;
 use stint_service::creator::Creator;
 
 use super::differences::Differences;
 use super::form::Upload;
+use super::once;
 use super::preview::{LISTED, count, heading};
-use super::reading::{MAX_ROWS, Reading, notes, reason, shown};
+use super::reading::{Reading, notes, reason, shown};
 
 /// How many new links the page shows.
 const SHOWN_LINKS: usize = 20;
@@ -53,8 +53,10 @@ pub(super) async fn import(
     upload: Upload,
     reading: &Reading,
 ) -> ResultsPage {
-    let (requests, key, mut results) = (reading.requests(), upload.idempotency_key(), reading.outcomes.clone());
-    let made = create_once(api, creator.clone(), key.clone(), request_id, &requests).await;
+    let (requests, mut results) = (reading.requests(), reading.outcomes.clone());
+    let numbers = once::numbers(&reading.rows, &upload.file_hash());
+    let numbered: Vec<_> = requests.iter().map(|(at, link)| (numbers[*at], *link)).collect();
+    let made = once::create(api, &creator, request_id, &numbered).await;
     let mut refused_as_repeats = Vec::new();
     for ((at, link), result) in requests.into_iter().zip(made) {
         if link.get("alias").is_some() && result.is_key_reused() {
@@ -62,14 +64,14 @@ pub(super) async fn import(
         }
         results[at] = Some(outcome(&reading.rows[at], result));
     }
-    // These rows were imported before with other settings, such as another domain. Retry them with a new idempotency
+    // These rows were imported before with other settings, such as another time zone. Retry them with a new idempotency
     // key: they have an alias, which already prevents duplicates.
     let new_key = hex::encode(random_128(&*api.entropy));
     let made = create_rows(api, creator.clone(), new_key, request_id, &refused_as_repeats).await;
     for ((at, _), result) in refused_as_repeats.into_iter().zip(made) {
         results[at] = Some(outcome(&reading.rows[at], result));
     }
-    create_siblings(api, creator, &key, request_id, &reading.rows, &mut results).await;
+    create_siblings(api, &creator, &numbers, request_id, &reading.rows, &mut results).await;
     let differences = Differences::of(&reading.rows, &results);
     let (mut summary, mut outcomes, mut postponed) = (Summary::default(), Vec::new(), None);
     for (row, outcome) in reading.rows.iter().zip(results) {
@@ -97,23 +99,6 @@ pub(super) async fn import(
     ResultsPage { layout, upload, summary, differences, unit, notes, links, refusals, postponed, table }
 }
 
-/// Like [`create_rows`], but if an earlier import has created all new links, they count as links that existed. An
-/// import that continues an earlier one counts the links of both.
-async fn create_once(
-    api: &Arc<Api>,
-    creator: Creator,
-    key: String,
-    request_id: &RequestId,
-    requests: &[(usize, &Record)],
-) -> Vec<Answer> {
-    let repeated = repeated_rows(&api.links, &creator, &key, requests.iter().map(|(at, _)| *at).collect()).await;
-    let mut answers = create_rows(api, creator, key, request_id, requests).await;
-    if requests.iter().zip(&answers).all(|((at, _), answer)| answer.status != 201 || repeated.contains(at)) {
-        answers.iter_mut().filter(|answer| answer.status == 201).for_each(|answer| answer.status = 200);
-    }
-    answers
-}
-
 /// Refines the predicted outcomes with a dry run against the existing links and the server's settings.
 pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &RequestId, reading: &mut Reading) {
     let mut rows = reading.rows.clone();
@@ -125,23 +110,24 @@ pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &Reque
 /// Creates the siblings of each imported row: the links for the row's names on other short domains.
 async fn create_siblings(
     api: &Arc<Api>,
-    creator: Creator,
-    key: &str,
+    creator: &Creator,
+    numbers: &[usize],
     request_id: &RequestId,
     rows: &[Row],
     outcomes: &mut [Option<Outcome>],
 ) {
-    // Each link's number is part of its idempotency key, so the number must not depend on which other rows succeeded.
-    let mut siblings = Vec::new();
-    for (index, row) in
-        rows.iter().enumerate().filter(|(index, _)| outcomes[*index].as_ref().is_some_and(Outcome::needs_requests))
-    {
-        siblings.extend(row.siblings.iter().enumerate().map(|(at, link)| (at * MAX_ROWS + index, link)));
+    let (mut owners, mut siblings) = (Vec::new(), Vec::new());
+    for (index, row) in rows.iter().enumerate() {
+        let links = row.siblings.iter().filter(|_| outcomes[index].as_ref().is_some_and(Outcome::needs_requests));
+        for (at, link) in links.enumerate() {
+            owners.push(index);
+            siblings.push((once::derive(numbers[index], &format!("sibling {at}")), link));
+        }
     }
-    let results = create_rows(api, creator, format!("{key}-siblings"), request_id, &siblings).await;
-    for ((number, link), result) in siblings.into_iter().zip(results) {
-        if let Some(outcome) = &mut outcomes[number % MAX_ROWS] {
-            rows[number % MAX_ROWS].add_sibling(outcome, link, &result);
+    let results = once::create(api, creator, request_id, &siblings).await;
+    for ((index, (_, link)), result) in owners.into_iter().zip(siblings).zip(results) {
+        if let Some(outcome) = &mut outcomes[index] {
+            rows[index].add_sibling(outcome, link, &result);
         }
     }
 }

@@ -108,7 +108,7 @@ pub(super) async fn save(
         return bin::deleted(&api, &session, &code, true).await;
     };
     // `LinkForm::change` refuses times in an unknown zone.
-    let utc = Zone(TimeZone::UTC);
+    let (form, utc) = (form.in_chosen_zone(), Zone(TimeZone::UTC));
     let visit = Visit { api: &api, session: &session, zone: utc.unless(&form.zone).unwrap_or(utc) };
     let current = LinkForm::of(api.code(&link), &link, &visit.zone);
     if visit.is_stale(&link, &form, &current).await? {

@@ -1,7 +1,7 @@
 //! The campaign builder: the UTM parameters of a target as fields of their own. The rest of the target stays as it is.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use stint_model::domain::target_url::{TargetUrl, around_query};
+use stint_model::domain::target_url::{TargetUrl, around_query, takes_campaign};
 
 const NAMES: [&str; 5] = ["utm_campaign", "utm_source", "utm_medium", "utm_term", "utm_content"];
 /// The characters to percent-encode. Braces stay, for advertising platforms' placeholders such as `{{campaign.name}}`.
@@ -27,7 +27,7 @@ pub(super) fn split(url: &str) -> (String, [String; 5]) {
 /// Adds the non-empty UTM `values` to the URL, replacing parameters with the same names.
 pub(super) fn join(url: &str, values: [&str; 5]) -> String {
     let given: Vec<_> = NAMES.into_iter().zip(values).filter(|(_, value)| !value.is_empty()).collect();
-    if given.is_empty() || url.is_empty() {
+    if given.is_empty() || url.is_empty() || !takes_campaign(url) {
         return url.to_owned();
     }
     let (path, query, fragment) = around_query(url);

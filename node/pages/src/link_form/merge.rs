@@ -1,6 +1,8 @@
 //! Combines a submitted form with the link's current values, if the form is outdated.
 
+use jiff::tz::TimeZone;
 use sha2::{Digest as _, Sha256};
+use stint_api::http::html::zone::Zone;
 
 use super::LinkForm;
 
@@ -53,7 +55,15 @@ impl LinkForm {
 
     /// The hashes in the order of `shown`.
     fn hashes(&mut self) -> Vec<Hashed> {
-        let mut hashes: Vec<Hashed> = self.values().into_iter().map(|(field, value)| (field, hash(value))).collect();
+        // A time is the same in every zone.
+        let zone = Zone(TimeZone::UTC).unless(&self.zone).unwrap_or(Zone(TimeZone::UTC));
+        let (start, end) = (self.start(&zone), self.end(&zone));
+        let hash_of = |field: &str, value: &str| match (field, &start, &end) {
+            ("valid_from", Ok(Some(moment)), _) | ("expires_at", _, Ok(Some(moment))) => hash(&moment.to_string()),
+            _ => hash(value),
+        };
+        let mut hashes: Vec<_> =
+            self.values().into_iter().map(|(field, value)| (field, hash_of(field, value))).collect();
         hashes.push(("rules", hash(&format!("{:?}", self.filled_rows()))));
         hashes.push(("notes", hash(&self.typed_notes())));
         hashes
@@ -86,10 +96,12 @@ impl LinkForm {
             social_image,
             other_names: _,
             notes: _,
+            valid_exact: _,
             expires_exact: _,
             expired_url,
             domain: _,
             zone: _,
+            shown_zone: _,
             password: _,
             password_again: _,
             remove_password: _,

@@ -2,11 +2,12 @@
 
 use jiff::Zoned;
 use jiff::civil::{Date, DateTime, Time};
+use jiff::tz::TimeZone;
 use stint_api::http::error::Problem;
 use stint_api::http::html::zone::Zone;
 use stint_model::domain::timestamp::UnixMs;
 
-use super::wrong;
+use super::{LinkForm, wrong};
 
 const END_OF_DAY: Time = Time::constant(23, 59, 59, 999_000_000);
 
@@ -63,6 +64,32 @@ impl Moment {
 
     const fn without_time(self, day: Date) -> DateTime {
         day.to_datetime(if matches!(self, Self::Start) { Time::midnight() } else { END_OF_DAY })
+    }
+}
+
+impl LinkForm {
+    /// Converts the times that the user hasn't edited to the chosen zone, so that they remain the same moments. The
+    /// page's script does the same at once.
+    pub(crate) fn in_chosen_zone(mut self) -> Self {
+        let find = |name: &str| Zone(TimeZone::UTC).unless(name).ok().filter(|_| !name.is_empty());
+        let Some((shown, chosen)) = find(&self.shown_zone).zip(find(&self.zone)) else { return self };
+        let convert = |moment: Moment, day: &mut String, time: &mut String, exact: &str| {
+            let exact = exact.parse().ok();
+            if moment.read(day, time, exact, &shown).is_ok_and(|read| read == exact) {
+                (*day, *time) = moment.fields(exact, &chosen);
+            }
+        };
+        convert(Moment::Start, &mut self.valid_from, &mut self.valid_time, &self.valid_exact);
+        convert(Moment::End, &mut self.expires_at, &mut self.expires_time, &self.expires_exact);
+        for (moment, days, times, exact) in [
+            (Moment::Start, &mut self.rule_local_from, &mut self.rule_from_time, &self.rule_from),
+            (Moment::End, &mut self.rule_local_until, &mut self.rule_until_time, &self.rule_until),
+        ] {
+            for ((day, time), exact) in days.iter_mut().zip(times).zip(exact) {
+                convert(moment, day, time, exact);
+            }
+        }
+        self
     }
 }
 

@@ -21,6 +21,7 @@ use stint_api::problem::Failures;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::{RedirectOptions, RedirectStatus};
+use stint_model::domain::saved_cells::SavedCells;
 use stint_model::domain::spreadsheet::{safe, safe_url};
 use stint_model::domain::timestamp::UnixMs;
 
@@ -84,10 +85,11 @@ fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
     for (link, clicks) in links {
         let Some(content) = &link.content else { continue };
         let code = api.code(link);
+        let saved = SavedCells::new(link.domain(), &code, content).to_string();
         let cells = cells(api.short_url(link.domain(), &code), code, link.created_at, content, *clicks);
         let cells = cells.into_iter().chain(option_cells(&content.options)).chain(name_cells(api, Some(link)));
         let cells = cells.chain(has_domains.then(|| (DOMAIN, shown(api.host_of(link)))));
-        let cells = cells.chain(last_cells(content));
+        let cells = cells.chain(last_cells(content, saved));
         table.write_record(cells.map(|(_, cell)| safe(&cell))).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
@@ -97,7 +99,9 @@ fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
 fn titles(api: &Api, has_domains: bool) -> String {
     let titles = cells(String::new(), String::new(), UnixMs::MAX, LinkContent::blank(), 0).into_iter();
     let titles = titles.chain(option_cells(&RedirectOptions::default())).chain(name_cells(api, None));
-    let titles = titles.chain(has_domains.then(|| (DOMAIN, String::new()))).chain(last_cells(LinkContent::blank()));
+    let titles = titles
+        .chain(has_domains.then(|| (DOMAIN, String::new())))
+        .chain(last_cells(LinkContent::blank(), String::new()));
     let titles: Vec<_> = titles.map(|(title, _)| title).collect();
     format!("{BYTE_ORDER_MARK}{}\n", titles.join(","))
 }
@@ -160,7 +164,7 @@ fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
 }
 
 /// Add new columns at the end of this list, because people's spreadsheets rely on the positions of the others.
-fn last_cells(content: &LinkContent) -> [(&'static str, String); 6] {
+fn last_cells(content: &LinkContent, saved_cells: String) -> [(&'static str, String); 7] {
     let [title, description, image] = content.options.social.texts();
     [
         ("notes", shown(content.notes.as_ref())),
@@ -169,6 +173,7 @@ fn last_cells(content: &LinkContent) -> [(&'static str, String); 6] {
         ("social_description", shown(description)),
         ("social_image", shown(image.map(safe_url))),
         ("expired_url", shown(content.options.expired_url.as_ref().map(|url| safe_url(url.as_str())))),
+        ("saved_cells", saved_cells),
     ]
 }
 

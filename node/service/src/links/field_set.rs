@@ -26,7 +26,12 @@ impl FieldSet {
     }
 
     pub(super) fn without(self, name: &str) -> Self {
-        LinkField::all().filter(|own| self.has(*own) && own.name() != name && *own != LinkField::Social).collect()
+        self.filter(|own| own.name() != name)
+    }
+
+    /// The fields that `keep` accepts, with `social` split into its parts.
+    pub(super) fn filter(self, keep: impl Fn(LinkField) -> bool) -> Self {
+        LinkField::all().filter(|own| self.has(*own) && *own != LinkField::Social && keep(*own)).collect()
     }
 
     /// The new value of a field, if the field is in this set and the value differs.

@@ -12,11 +12,13 @@ use stint_model::domain::history::FieldChange;
 use stint_model::domain::link::{Link, LinkContent, max_former_codes};
 use stint_model::domain::link_field::{FieldKind, LinkField};
 use stint_model::domain::permit::{Permit, WriteLinks};
+use stint_model::domain::saved_cells::SavedCells;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{Edit, Expected, LinkChange, Rename};
 
 use super::field_set::FieldSet;
 use super::row_names::all_names;
+use super::saved_row::{SavedRow, SinceSaved};
 use super::{ChangeRequest, LinkError, ManageLinks, is_audited, is_own};
 use crate::create::{Author, CreateError, CreateRequest};
 
@@ -33,6 +35,8 @@ pub struct RowMode {
     pub add_names: Option<Vec<Alias>>,
     /// A field that has this value now keeps it.
     pub keep_if: BTreeMap<String, Value>,
+    /// The values that the row had when it was saved. A field that still has its value is skipped.
+    pub saved_cells: Option<SavedCells>,
     /// The row says that its link has a password, but doesn't contain it. So the row may only update a link that has a
     /// password.
     pub needs_password: bool,
@@ -63,6 +67,7 @@ pub struct UpdateDetails {
     pub ignored_names: Vec<Alias>,
     /// Why a new expiry has no effect.
     pub warning: Option<String>,
+    pub since_saved: SinceSaved,
 }
 
 pub(crate) struct UpdatedRow {
@@ -79,12 +84,13 @@ struct Match<'a> {
     row: &'a CreateRequest,
     wanted: LinkContent,
     mode: &'a RowMode,
+    saved: Option<SavedRow<'a>>,
     by: &'a Permit<WriteLinks>,
 }
 
 impl Match<'_> {
     fn change_of(&self, old: &LinkContent) -> LinkChange {
-        let mut fields = self.mode.update.unwrap_or_default();
+        let mut fields = self.saved.as_ref().map_or(self.mode.update.unwrap_or_default(), |saved| saved.edited);
         if !self.mode.keep_if.is_empty() {
             for FieldChange { field, old, .. } in FieldChange::between(old, &self.wanted) {
                 if self.mode.keep_if.get(&field) == Some(&old) {
@@ -98,8 +104,13 @@ impl Match<'_> {
     /// The protection and names that the link still has with the content `new`, and that the row doesn't give it.
     fn kept(&self, new: &LinkContent) -> FieldSet {
         let differences = FieldChange::between(new, &self.wanted);
+        let updated = self.mode.update.unwrap_or_default();
+        let is_skipped =
+            |field| self.saved.as_ref().is_some_and(|saved| updated.has(field) && !saved.edited.has(field));
         let is_kept = |field: &LinkField| {
-            field.kind() == FieldKind::Protection && !(*field == LinkField::Password && self.mode.needs_password)
+            field.kind() == FieldKind::Protection
+                && !is_skipped(*field)
+                && !(*field == LinkField::Password && self.mode.needs_password)
         };
         let listed = all_names(self.row);
         let keeps_names = self.link.naming.former_codes.iter().any(|name| !listed.contains(&name));
@@ -134,6 +145,12 @@ impl ManageLinks {
             // A dry run has no rate limit, so it must not tell everybody which names exist.
             return if by.is_operator() { Err(taken()) } else { Ok(None) };
         }
+        let saved = self.saved_row(&link, name, row, mode);
+        if link.content.is_none() && saved.as_ref().is_some_and(|saved| saved.edited == FieldSet::default()) {
+            let since_saved = SinceSaved { stays_deleted: true, ..SinceSaved::default() };
+            let details = Some(Box::new(UpdateDetails { since_saved, ..UpdateDetails::default() }));
+            return Ok(Some(UpdatedRow { link, update: Update { details, ..Update::default() }, names_error: None }));
+        }
         let (old, wanted) = match (&link.content, &row.content) {
             (Some(old), Some(wanted)) => (Some(old.clone()), wanted),
             (Some(_), None) => return Err(taken()),
@@ -143,11 +160,12 @@ impl ManageLinks {
             (None, Some(wanted)) => (self.records_of(&link).await?.binned.map(|binned| binned.content), wanted),
         };
         let old_hash = old.as_ref().and_then(|old| old.options.password_hash.as_ref());
-        if mode.needs_password && old_hash.is_none() {
+        let was_removed = old.is_some() && saved.as_ref().is_some_and(SavedRow::had_password);
+        if mode.needs_password && old_hash.is_none() && !was_removed {
             return Err(LinkError::NoPassword);
         }
         let wanted = self.with_password(wanted.clone(), row, old_hash).await?;
-        self.apply(&Match { link: &link, name, row, wanted, mode, by }, old.as_ref()).await.map(Some)
+        self.apply(&Match { link: &link, name, row, wanted, mode, saved, by }, old.as_ref()).await.map(Some)
     }
 
     /// `old` is `None` for an erased link.
@@ -179,8 +197,13 @@ impl ManageLinks {
         if may_read && !ignored_names.is_empty() {
             details.get_or_insert_default().ignored_names = ignored_names;
         }
+        let changed: FieldSet = changed.into_iter().collect();
+        let since_saved = matched.saved.as_ref().zip(old).map(|(saved, old)| saved.compare(old, changed));
+        if let Some(since_saved) = since_saved.filter(|it| may_read && *it != SinceSaved::default()) {
+            details.get_or_insert_default().since_saved = since_saved;
+        }
         let kept = if may_read { matched.kept(&new) } else { FieldSet::default() };
-        let update = Update { changed: changed.into_iter().collect(), was_deleted, kept, details };
+        let update = Update { changed, was_deleted, kept, details };
         Ok(UpdatedRow { link: (*link).clone(), update, names_error })
     }
 

@@ -126,3 +126,26 @@ async fn more_rows_and_a_rate_limit_keep_the_form_with_its_zone() {
     assert_eq!(place, json!(["devices-1", true, "Asia/Tokyo"]));
     browser.end(&[]).await;
 }
+
+#[tokio::test]
+async fn choosing_a_zone_shows_the_stored_times_in_it_and_keeps_typed_ones() {
+    let node = TestNode::start().await;
+    let (start, end) = ("2080-07-01T07:00:00.000Z", "2080-07-31T21:59:59.999Z");
+    let rules = json!([{ "url": "https://example.com/early", "from": start, "until": end }]);
+    let link = json!({ "url": "https://example.com/", "alias": "sale", "valid_from": start, "expires_at": end, "rules": rules });
+    let before = node.client().create(&link).await;
+    let browser = signed_in(&node, "/ui/links/sale/settings").await;
+    fill_by_id(&browser, json!({ "valid_time": "06:15" })).await;
+    for zone in ["Pacific/Auckland", "Europe/Berlin"] {
+        browser.click(&format!("//select[@id='zone']/option[.='{zone}']")).await;
+    }
+    let ids = json!(["valid_time", "expires_at", "expires_time", "from-time-1", "until-time-1"]);
+    let shown = browser.run("return arguments[0].map((id) => document.getElementById(id).value)", &[ids]).await;
+    assert_eq!(shown, json!(["06:15", "2080-07-31", "", "09:00", ""]));
+    browser.press("Save").await;
+    browser.sees("Saved").await;
+    let after = node.client().get("/api/v1/links/sale").await.json();
+    assert_eq!([&after["valid_from"], &after["expires_at"]], ["2080-07-01T04:15:00.000Z", end]);
+    assert_eq!(after["rules"], before["rules"]);
+    assert_eq!(browser.end(&[]).await, [""; 0]);
+}

@@ -38,6 +38,8 @@ struct Preview<'a> {
     /// Whether other visitors may get another target.
     has_rules: bool,
     short_url: String,
+    /// For a link with a visit limit. It replaces `url`, which is secret.
+    button: Option<Button<'a>>,
 }
 
 #[derive(Template)]
@@ -53,6 +55,13 @@ struct PasswordPage<'a> {
 #[template(path = "confirm.html")]
 struct Confirm<'a> {
     layout: Layout,
+    button: Button<'a>,
+}
+
+/// The form that uses a visit of a link with a limit.
+pub(crate) struct Button<'a> {
+    /// The short URL, unless that is the page's own address.
+    action: Option<String>,
     /// The site from which the visitor came.
     origin: Option<&'a str>,
     /// The query parameters that the form must repeat, because submitting it replaces the query: UTM parameters, the
@@ -94,8 +103,33 @@ struct Explanation {
     kind: ProblemKind,
 }
 
-/// Shows that a link leads this visitor to `target`. `short_url` has the name that the visitor has requested.
-pub(crate) fn preview(visitor: &Visitor<'_>, link: &Link, short_url: String, target: &TargetUrl) -> Response {
+impl<'a> Button<'a> {
+    /// `query` is from the short URL.
+    pub(crate) fn new(query: Option<&str>, forwards_query: bool, origin: Option<&'a str>) -> Self {
+        let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
+        // A plus after the marker of scans asks for the preview, and is decoded as a space.
+        let is_marker = |name: &str| name.trim_end_matches([' ', '+']) == SCAN_MARKER;
+        let parameters = query.filter_map(|(name, value)| match name {
+            name if is_marker(&name) => Some((SCAN_MARKER.to_owned(), String::new())),
+            name => (forwards_query || name.starts_with("utm_")).then_some((name, value)),
+        });
+        Self { action: None, origin, parameters: parameters.collect() }
+    }
+
+    pub(crate) fn leading_to(self, short_url: String) -> Self {
+        Self { action: Some(short_url), ..self }
+    }
+}
+
+/// Shows that a link leads this visitor to `target`, or with a `button` only to its host. `short_url` has the name that
+/// the visitor has requested.
+pub(crate) fn preview(
+    visitor: &Visitor<'_>,
+    link: &Link,
+    short_url: String,
+    target: &TargetUrl,
+    button: Option<Button<'_>>,
+) -> Response {
     let url = target.around_host();
     let preview = Preview {
         layout: visitor.layout(),
@@ -105,21 +139,15 @@ pub(crate) fn preview(visitor: &Visitor<'_>, link: &Link, short_url: String, tar
         expires: link.content.as_ref().and_then(|it| it.expires_at),
         has_rules: !link.options().rules.is_empty(),
         short_url,
+        button,
     };
-    visitor.page(StatusCode::OK, &preview)
+    let page = visitor.page(StatusCode::OK, &preview);
+    if preview.button.is_some() { before_redirect(page) } else { page }
 }
 
-/// Asks whether to follow a link with a visit limit, without revealing where it leads. `query` is from the short URL.
-pub(crate) fn confirm(
-    visitor: &Visitor<'_>,
-    query: Option<&str>,
-    forwards_query: bool,
-    origin: Option<&str>,
-) -> Response {
-    let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
-    let parameters =
-        query.filter(|(name, _)| forwards_query || name.starts_with("utm_") || name == SCAN_MARKER).collect();
-    before_redirect(visitor.page(StatusCode::OK, &Confirm { layout: visitor.layout(), origin, parameters }))
+/// Asks whether to follow a link with a visit limit, without revealing where it leads.
+pub(crate) fn confirm(visitor: &Visitor<'_>, button: Button<'_>) -> Response {
+    before_redirect(visitor.page(StatusCode::OK, &Confirm { layout: visitor.layout(), button }))
 }
 
 /// Redirects to a page that the operator has configured. The status is always 302, because a new link may take the
@@ -128,7 +156,7 @@ pub fn send_to(url: &TargetUrl) -> Response {
     (StatusCode::FOUND, [(header::LOCATION, url.as_str())]).into_response()
 }
 
-/// Sets the headers of the password page or confirmation page, whose form redirects to a link's target.
+/// Sets the headers of a page whose form redirects to a link's target.
 fn before_redirect(mut response: Response) -> Response {
     // No `form-action`: browsers would apply it to the redirect behind the form as well.
     const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; \

@@ -165,7 +165,7 @@ pub async fn create_rows(
 /// The result of a row that has a link.
 pub(crate) fn answer_with(api: &Api, RowLink { key, alias, domain, created, update }: RowLink) -> Answer {
     let Update { changed, was_deleted, kept, details } = update;
-    let UpdateDetails { changes: values, last_changed_at, last_changed_by, ignored_names, warning } =
+    let UpdateDetails { changes: values, last_changed_at, last_changed_by, ignored_names, warning, since_saved } =
         details.map(|it| *it).unwrap_or_default();
     let names = |fields: FieldSet| fields.names().map(str::to_owned).collect();
     let code = api.code_of(key, alias.as_ref());
@@ -182,6 +182,9 @@ pub(crate) fn answer_with(api: &Api, RowLink { key, alias, domain, created, upda
             last_changed_at: last_changed_at.map(|moment| moment.to_string()),
             last_changed_by,
             warning,
+            unedited: names(since_saved.unedited),
+            overwritten: names(since_saved.overwritten),
+            stays_deleted: since_saved.stays_deleted,
         },
         problem: None,
     }

@@ -10,19 +10,20 @@ mod decision;
 mod ended;
 mod options;
 mod outcome;
+mod preview;
 mod social;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
 use futures_util::FutureExt as _;
 use percent_encoding::percent_decode_str;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use stint_clicks::{AgentKind, Target, Visit};
 use stint_model::domain::alias::{Alias, trim_punctuation};
 use stint_model::domain::link::Link;
@@ -38,17 +39,20 @@ use utoipa::ToSchema;
 use self::decision::{Decision, Screened, Wish, decide};
 use self::options::{check_password, counted_query, destination};
 use self::outcome::{blocked, count, explained, found_in, refuse};
+pub(crate) use self::preview::LinkPreview;
 use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
 use crate::http::hosts;
 use crate::http::html::form::{SMALL_FORM, parse_fields, read_fields};
-use crate::http::html::message;
+use crate::http::html::message::{self, Button};
 use crate::http::html::visitor::Visitor;
 use crate::http::limits::Sender;
 use crate::http::state::Api;
 use crate::http::visitor_limits::admit;
-use crate::http::visitors::{agent, is_scan_marker, named_country, origin, profile, restore_origin, wants_json};
+use crate::http::visitors::{
+    agent, is_scan_marker, named_country, origin, previews_scan, profile, restore_origin, without_plus,
+};
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
 /// target takes effect immediately.
@@ -82,31 +86,14 @@ pub(crate) struct PasswordForm {
     referrer: Option<String>,
 }
 
-/// The preview of a link.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct LinkPreview {
-    /// Its code or alias.
-    #[schema(example = "4nBv2Kq")]
-    code: String,
-    /// The target.
-    #[schema(example = "https://xn--bcher-kva.example/")]
-    url: String,
-    /// The target's host, with international names in readable form.
-    #[schema(example = "bücher.example")]
-    host: Option<String>,
-    /// When it was created, RFC 3339.
-    created_at: String,
-    /// When it expires, RFC 3339.
-    expires_at: Option<String>,
-}
-
 /// Follow a link
 ///
 /// Redirects to the target exactly as it was given. The query and a longer path are passed on only if the link says so.
 /// Punctuation after the code is ignored.
 ///
 /// With a `+` after the code, the response shows where the link leads (HTML, or JSON with `Accept: application/json`).
-/// HEAD gets the same response as GET. It counts as a bot's click, and uses up no visit.
+/// HEAD gets the same response as GET, and counts as a bot's click. For a link with `max_visits`, neither HEAD nor the
+/// preview uses up a visit, so neither reveals the target.
 #[utoipa::path(
     get,
     path = "/{code}",
@@ -116,8 +103,8 @@ pub(crate) struct LinkPreview {
     responses(
         (status = 302, description = "Redirects to the target (the link or a setting can choose 301, 307 or 308)",
          headers(("Location" = String, description = "The target"), ("Cache-Control" = String))),
-        (status = 200, description = "The preview, for a code with `+`. For a link with `max_visits`, programs that \
-         preview links get a page with a button instead of the redirect. For a link with `social`, the crawlers of \
+        (status = 200, description = "The preview, for a code with `+`. For a link with `max_visits`, HEAD and programs \
+         that preview links get a page with a button instead of the redirect. For a link with `social`, the crawlers of \
             chats get a page with Open Graph tags", content((LinkPreview = "application/json"),
          (String = "text/html"))),
         (status = 401, description = "`password-needed`, `password-wrong`", body = ProblemBody,
@@ -199,7 +186,7 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
         NameSet::default()
     };
     let link = api.resolve.in_memory(names, newest, uri.path().strip_prefix('/')?)?;
-    let screened = Screened::new(headers, None).ok()?;
+    let screened = Screened::new(headers, None).ok().filter(|_| !previews_scan(uri))?;
     let now = UnixMs::from_clock(api.clock.unix_ms());
     let Decision::Redirect(to) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
         return None;
@@ -245,7 +232,7 @@ async fn answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Re
 async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Option<Response>, Problem> {
     let path = request.uri.path().trim_start_matches('/');
     let bare = trim_punctuation(path);
-    let previewed = ["+", "%2B", "%2b"].iter().find_map(|plus| bare.strip_suffix(plus));
+    let previewed = without_plus(bare).or_else(|| previews_scan(&request.uri).then_some(path));
     let name = previewed.unwrap_or(path);
     let screened = Screened::new(&request.headers, previewed).map_err(explained)?;
     let host = hosts::requested(api, &request.uri, &request.headers, peer(request));
@@ -309,15 +296,14 @@ impl Attempt<'_> {
     /// - A bot, such as a chat that previews the link before its recipient clicks, gets a page with a button. With
     ///   `confirm_limited`, everybody does. Pressing the button or sending the link's password shows that the visit is
     ///   meant.
-    /// - `HEAD` gets the same answer as `GET`.
+    /// - `HEAD` gets that page too, because only a request that uses a visit may learn the target.
     /// - A request in TLS early data may be a replay, so it gets 425, and the client sends it again.
     async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
         let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
         let is_unlimited = link.content.as_ref().is_some_and(|content| content.limit.is_none());
         let is_deliberate = || is_confirmed(uri) || link.options().password_hash.is_some();
         let is_trusted = || !api.settings.confirm_limited && agent(headers).kind != AgentKind::Bot;
-        let may_use_up = is_unlimited || is_deliberate() || is_trusted();
-        let uses_up = may_use_up && *method != Method::HEAD;
+        let uses_up = *method != Method::HEAD && (is_unlimited || is_deliberate() || is_trusted());
         let may_be_replay = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
         let follow = api.resolve.follow(Arc::clone(&link), tier, uses_up && !may_be_replay).await;
         let Some(follow) = follow.inspect_err(|_| count(api, None))? else { return Ok(None) };
@@ -327,9 +313,8 @@ impl Attempt<'_> {
             return Err(Problem::new(ProblemKind::TooEarly, detail));
         }
         count(api, Some(&follow));
-        if limited && !may_use_up {
-            let page = message::confirm(&self.visitor(), uri.query(), link.options().forward_query, origin(headers));
-            return Ok(Some(page));
+        if limited && !uses_up {
+            return Ok(Some(message::confirm(&self.visitor(), self.button(&link))));
         }
         let options = link.options();
         let may_store = !limited && options.password_hash.is_none();
@@ -344,27 +329,9 @@ impl Attempt<'_> {
         Ok(Some(response))
     }
 
-    /// Shows that the link leads to `url`. `None` if the link has changed.
-    async fn preview(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
-        match self.api.resolve.follow(Arc::clone(&link), tier, false).await? {
-            Some(Follow::To { .. }) => Ok(Some(self.show_target(&link, url))),
-            Some(missed) => self.after_end(link, tier, &missed),
-            None => Ok(None),
-        }
-    }
-
-    fn show_target(&self, link: &Link, url: &TargetUrl) -> Response {
-        if !wants_json(&self.request.headers) {
-            return message::preview(&self.visitor(), link, self.api.short_url(link.domain(), self.name), url);
-        }
-        let preview = LinkPreview {
-            code: self.name.to_owned(),
-            url: url.to_string(),
-            host: url.readable_host(),
-            created_at: link.created_at.to_string(),
-            expires_at: link.content.as_ref().and_then(|content| content.expires_at).map(|expiry| expiry.to_string()),
-        };
-        Json(preview).into_response()
+    /// The button that confirms a visit of a link with a limit.
+    fn button(&self, link: &Link) -> Button<'_> {
+        Button::new(self.request.uri.query(), link.options().forward_query, origin(&self.request.headers))
     }
 
     fn visitor(&self) -> Visitor<'_> {

@@ -42,9 +42,18 @@ fn only_a_non_ascii_host_becomes_punycode_and_only_other_non_ascii_is_percent_en
 }
 
 #[test]
-fn a_punycode_host_is_shown_readable() {
-    let url: TargetUrl = "https://bücher.example/".parse().unwrap();
-    assert_eq!(url.readable_host().as_deref(), Some("bücher.example"));
+fn a_punycode_host_is_shown_readable_unless_it_imitates_another() {
+    let shown = |host: &str| format!("https://{host}/").parse::<TargetUrl>().unwrap().readable_host().unwrap();
+    for host in
+        ["bücher.example", "пример.рф", "сахар.рф", "пример.com", "例え.jp", "łódź-2030.pl", "a_b.example", "[::1]"]
+    {
+        assert_eq!(shown(host), host);
+    }
+    // All Cyrillic, partly Cyrillic, all Greek, and rare Latin letters.
+    for host in ["аррӏе.com", "pаypal.com", "οο.com", "ɡoogle.com", "gıthub.com"] {
+        assert!(shown(host).starts_with("xn--"), "{host}");
+    }
+    assert_eq!(shown("bücher.аррӏе.com"), "bücher.xn--80ak6aa92e.com");
 }
 
 #[test]

@@ -34,7 +34,7 @@ impl Attempt<'_> {
         }
         let url = with_request(self.request, url, link.options(), "").ok_or_else(|| self.miss(missed))?;
         if self.is_preview {
-            return Ok(Some(self.show_target(&link.showing_only(Some(LinkContent::new(url.clone()))), &url)));
+            return Ok(Some(self.show_target(&link.showing_only(Some(LinkContent::new(url.clone()))), &url, false)));
         }
         // The link may be extended, so nobody may remember this redirect.
         let redirect = Redirect { status: StatusCode::FOUND, ..Redirect::new(self.api, &url, false)? };

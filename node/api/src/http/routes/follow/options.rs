@@ -14,7 +14,7 @@ use crate::http::account;
 use crate::http::context::log_fields;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
-use crate::http::visitors::{agent, is_scan_marker, named_country, origin};
+use crate::http::visitors::{agent, is_of_scan, named_country, origin};
 use crate::problem::PageData;
 
 /// Refuses the visitor if the link has a password, and `given` is missing or wrong.
@@ -86,7 +86,7 @@ pub(super) fn with_request(
     let is_confirmed = is_confirmed(&request.uri);
     let is_from_page =
         |parameter: &str| is_confirmed && (parameter == CONTINUE || parameter.starts_with(CONTINUE_FROM));
-    forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter) && !is_scan_marker(parameter)))
+    forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter) && !is_of_scan(parameter)))
 }
 
 /// The query from which the statistics read the UTM parameters of a visitor who is sent to `url`. If another target

@@ -11,6 +11,7 @@ use stint_service::links::{FieldSet, RowMode};
 use utoipa::ToSchema;
 
 use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::parse_optional;
 
 /// How a row of a bulk request is applied.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
@@ -34,6 +35,10 @@ pub(crate) struct ModeRequest {
     /// A field that has this value now keeps it, even if `update` lists the field. For example, `{"tags": ["a|b"]}`.
     #[schema(value_type = Option<Object>)]
     keep_if: Option<BTreeMap<String, Value>>,
+    /// The row's cell `saved_cells` from "Save as CSV". A field that has the value that was saved then isn't updated,
+    /// and a row without any other brings back no deleted link.
+    #[schema(pattern = "^s(_([0-9a-f]{8})?){18,}$")]
+    saved_cells: Option<String>,
     /// Refuses the row unless it updates a link that isn't deleted. `url` can then be empty, unless `update` has it.
     needs_link: Option<bool>,
     /// Refuses the row unless it updates a link that has a password.
@@ -54,6 +59,7 @@ impl ModeRequest {
             add_names: self.add_names.map(|names| aliases("mode.add_names", &names)).transpose()?,
             same_link: aliases("mode.same_link", &self.same_link.unwrap_or_default())?,
             keep_if,
+            saved_cells: parse_optional("mode.saved_cells", self.saved_cells)?,
             needs_link: self.needs_link == Some(true),
             needs_password: self.needs_password == Some(true),
             is_dry_run: self.dry_run == Some(true),

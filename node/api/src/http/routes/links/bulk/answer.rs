@@ -67,6 +67,15 @@ pub(crate) struct BulkResult {
     /// After a change of `expires_at`: says that a rule keeps everybody from the target anyway.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
+    /// With `mode.saved_cells`: the fields that keep a newer value, because the row has the saved one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unedited: Option<Vec<String>>,
+    /// With `mode.saved_cells`: the fields whose newer value the row has replaced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    overwritten: Option<Vec<String>>,
+    /// With `mode.saved_cells`: true if the link is deleted, and stays so because the row has no edits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stays_deleted: Option<bool>,
     /// Why no link was created. If there is also a `code`, the link was updated, but didn't get the row's new names.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<ProblemBody>,
@@ -149,6 +158,9 @@ impl BulkResult {
             last_changed_at,
             last_changed_by,
             warning,
+            unedited,
+            overwritten,
+            stays_deleted,
         } = change;
         Self {
             index,
@@ -163,6 +175,9 @@ impl BulkResult {
             kept: unless_empty(kept),
             ignored_names: unless_empty(ignored_names),
             warning,
+            unedited: unless_empty(unedited),
+            overwritten: unless_empty(overwritten),
+            stays_deleted: stays_deleted.then_some(true),
             problem: None,
         }
     }
