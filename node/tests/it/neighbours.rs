@@ -47,7 +47,7 @@ async fn begin(address: &str, text: &str) -> TcpStream {
 
 /// Forms that lack their last byte.
 async fn unfinished_forms(address: &str, path: &str, count: usize, size: usize) -> Vec<TcpStream> {
-    let head = format!("POST {path} HTTP/1.1\r\nHost: a\r\n{FORM}\r\nContent-Length: {size}\r\n\r\n");
+    let head = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\n{FORM}\r\nContent-Length: {size}\r\n\r\n");
     let request = head + &"a".repeat(size - 1);
     in_parallel(8, 0..count, |_| begin(address, &request)).await
 }
@@ -90,7 +90,7 @@ async fn unfinished_forms_of_strangers_leave_memory_for_requests_with_a_key() {
     let (address, client) = (node.node.address.to_string(), node.client());
     client.post("/api/v1/namespaces", &json!({ "name": "orders" })).await;
     let mut forms = Vec::new();
-    for (path, count, size) in [("/", 260, 256 << 10), ("/anything", 260, 256 << 10), ("/ui/report", 64, 16 << 10)] {
+    for (path, count, size) in [("/ui/shorten", 260, 256 << 10), ("/anything", 260, 256 << 10), ("/ui/report", 64, 16 << 10)] {
         forms.push(unfinished_forms(&address, path, count, size).await);
     }
     let long = json!({ "url": format!("https://example.com/{}", "a".repeat(65_000)) });

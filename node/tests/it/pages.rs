@@ -76,7 +76,7 @@ async fn a_form_on_another_site_changes_nothing() {
         }
     }
     let from_here = ("sec-fetch-site", "same-origin");
-    for (path, token) in [("/", ""), ("/", "0123456789abcdef0123456789abcdef"), ("/logout", "")] {
+    for (path, token) in [("/ui/shorten", ""), ("/ui/shorten", "0123456789abcdef0123456789abcdef"), ("/logout", "")] {
         let refused = signed_in.send(path, &[from_here], &[fields[0], ("csrf", token)]).await;
         assert_eq!(refused.status, 403, "the token of the session is missing: {refused:?}");
     }
