@@ -73,6 +73,11 @@ pub(super) trait BlockSource: Send + Debug + 'static {
         false
     }
 
+    /// Whether a source that has refused would now grant a block. Unlike [`Self::take`], this stores nothing there.
+    async fn has_ids_again(&mut self) -> bool {
+        false
+    }
+
     /// The largest block to prefetch. A block can be larger if waiting requests need more IDs.
     async fn max_advance(&mut self) -> u64 {
         u64::MAX

@@ -24,6 +24,7 @@ use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::Query;
 use stint_api::http::html::form::CheckedForm;
+use stint_api::http::html::format::number;
 use stint_api::http::html::layout::{Layout, Section};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
@@ -68,6 +69,8 @@ struct IdsPage<'a> {
     patterns: Vec<PatternRow>,
     /// Whether the user can use a pattern such as `tickets.*`.
     has_patterns: bool,
+    /// How many IDs were granted in the namespace whose quota is being edited.
+    granted: Option<String>,
     create_forms: Vec<CreateForm>,
     /// The namespaces from which the user can get IDs.
     drawable: Picker<'a>,
@@ -103,7 +106,7 @@ async fn show(
     Query(search): Query<Search>,
 ) -> Result<Response, Problem> {
     let visit = Visit::look_up(&api, &session.permit::<UseIds>()?, namespace, id).await?;
-    let new_quota = (!quota.is_empty()).then(|| NewQuota { namespace: quota, quota: String::new() });
+    let new_quota = (!quota.is_empty()).then(|| NewQuota { namespace: quota, quota: String::new(), asked: None });
     ListForms { search, new_quota, ..ListForms::default() }.show(&api, &session, &visit).await
 }
 
@@ -129,11 +132,14 @@ async fn create(
 
 async fn set_quota(
     State(api): State<Arc<IdApi>>,
-    CheckedForm { session, form }: CheckedForm<NewQuota>,
+    CheckedForm { session, mut form }: CheckedForm<NewQuota>,
 ) -> Result<Response, Problem> {
-    let Err(problem) = form.set(&api, &session.permit()?).await else { return Ok(go(&api, LIST)) };
     let mut visit = Visit::default();
-    let quota_refusal = Some(visit.refuse(problem)?);
+    let quota_refusal = match form.set(&api, &session.permit()?).await {
+        Ok(true) => return Ok(go(&api, LIST)),
+        Ok(false) => None,
+        Err(problem) => Some(visit.refuse(problem)?),
+    };
     ListForms { new_quota: Some(form), quota_refusal, ..ListForms::default() }.show(&api, &session, &visit).await
 }
 
@@ -150,15 +156,19 @@ impl ListForms {
             Ok(admin) if !is_silent => unless_silent(api.patterns.list(&admin).await)?.unwrap_or_default(),
             _ => Vec::new(),
         };
+        let limited = self.new_quota.as_ref().and_then(|it| supplies.iter().find(|one| one.name.as_str() == it.namespace));
         if self.quota_refusal.is_none() {
             // Without the current quota, the form would be empty, and sending it would remove the quota.
-            self.new_quota = self.new_quota.filter(|_| !is_silent).map(|NewQuota { namespace, .. }| {
-                let current = supplies.iter().find(|it| it.name.as_str() == namespace).and_then(|it| it.quota);
-                NewQuota { namespace, quota: current.map(|quota| quota.to_string()).unwrap_or_default() }
+            self.new_quota = self.new_quota.zip(limited).map(|(form, limited)| match form.asked {
+                Some(_) => form,
+                None => NewQuota { quota: limited.quota.map(|quota| quota.to_string()).unwrap_or_default(), ..form },
             });
         }
         let shown = kinds::thin_out(&supplies);
-        let has_patterns = !patterns.is_empty() || shown.iter().any(|it| it.pattern.is_some());
+        let own_patterns = session.identity.namespaces.patterns().unwrap_or_default();
+        let has_patterns = !patterns.is_empty()
+            || shown.iter().any(|it| it.pattern.is_some())
+            || own_patterns.iter().any(|pattern| pattern.contains('*'));
         let picker = |id, has_snowflakes: bool, has_links: bool, has_scrambled: bool| {
             let is_offered = |it: &RemainingIds| {
                 (has_links || !it.name.is_links())
@@ -179,6 +189,7 @@ impl ListForms {
             more,
             rows: listed.into_iter().map(Row::new).collect(),
             has_patterns,
+            granted: limited.map(|it| number(it.granted)),
             patterns: patterns.iter().map(|pattern| PatternRow::new(&pattern.status)).collect(),
             create_forms: self.new_namespace.forms(self.create_refusal.as_deref()),
             layout,

@@ -2,6 +2,7 @@
 
 mod access;
 mod bounds;
+mod claims;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -167,7 +168,7 @@ async fn a_paused_namespace_has_no_position_and_its_later_ids_are_unknown() {
     let program = Program::start_with_flags(dir.path(), &["--repair-ids"], &[]).await;
     assert_eq!(program.client().get("/api/v1/ids/30?namespace=orders").await.json()["status"], "unknown");
     let page = Browser::signed_in(&program.client(), &program.key).await.open(&format!("{ORDERS}?id=30")).await;
-    assert_shows(&page, &["Paused after a restore", "unknown which IDs were issued", "may have been given out"]);
+    assert_shows(&page, &["Paused after a restore", "unknown which IDs were issued", "may have been issued since"]);
 }
 
 #[tokio::test]

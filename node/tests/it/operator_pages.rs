@@ -31,8 +31,8 @@ async fn a_namespace_is_created_used_up_and_extended_and_its_ids_are_traced() {
     let drawn = visitor.submit("/ui/ids", &draw("3")).await;
     assert!(drawn.text().contains("3 new IDs from invoices") && drawn.text().contains(">1\n2\n3</pre>"), "{drawn:?}");
     let found = visitor.open("/ui/ids?id=2&namespace=invoices").await;
-    assert!(found.text().contains("From dev, on ") && found.text().contains("In use"), "{found:?}");
-    assert!(visitor.open("/ui/ids?id=inv_0000000000002&namespace=invoices").await.text().contains("In use"));
+    assert!(found.text().contains("<dd>dev</dd>") && found.text().contains("Unknown whether"), "{found:?}");
+    assert!(visitor.open("/ui/ids?id=inv_0000000000002&namespace=invoices").await.text().contains("<dd>dev</dd>"));
     assert!(!found.text().contains(" an hour") && !found.text().contains(" a day"), "a reserved block is no rate");
 
     let refused = visitor.submit("/ui/ids", &draw("98")).await;
@@ -43,7 +43,7 @@ async fn a_namespace_is_created_used_up_and_extended_and_its_ids_are_traced() {
     assert_eq!(extended.status, 303, "{extended:?}");
     assert_eq!(visitor.submit("/ui/ids", &draw("98")).await.status, 200);
 
-    assert!(visitor.open("/ui/ids?id=9000&namespace=invoices").await.text().contains("Nobody has this ID yet"));
+    assert!(visitor.open("/ui/ids?id=9000&namespace=invoices").await.text().contains("beyond the namespace’s limit"));
     assert_eq!(visitor.open("/ui/ids?id=%3Cb%3E&namespace=invoices").await.status, 404);
     assert_eq!(visitor.open("/ui/ids?id=2&namespace=links").await.status, 403, "only for admins");
 }

@@ -1,5 +1,7 @@
 //! A browser that runs no scripts. It keeps the cookie of its session, and submits forms as people do.
 
+use std::collections::HashSet;
+
 use axum::body::Body;
 use axum::http::Method;
 use html_escape::decode_html_entities;
@@ -54,7 +56,7 @@ impl Browser {
     }
 
     pub(crate) async fn open(&self, path: &str) -> Response {
-        self.client.get_with(path, &[PAGES, ("cookie", self.cookie.as_str())]).await
+        checked(self.client.get_with(path, &[PAGES, ("cookie", self.cookie.as_str())]).await)
     }
 
     /// Submits a form of one of the server's pages.
@@ -97,8 +99,27 @@ impl Browser {
         let common = [PAGES, ("content-type", "application/x-www-form-urlencoded"), ("cookie", self.cookie.as_str())];
         let forwarded = self.forwarded_for.map(|address| ("x-forwarded-for", address));
         let headers = [&common[..], forwarded.as_slice(), headers].concat();
-        self.client.send(self.client.request(Method::POST, path, &headers, Body::from(form))).await
+        checked(self.client.send(self.client.request(Method::POST, path, &headers, Body::from(form))).await)
     }
+}
+
+/// Checks each page that any test sees: it has no `id` twice, and each of its icons and anchors finds its target.
+fn checked(page: Response) -> Response {
+    if page.header("content-type").starts_with("text/html") {
+        let values = |start| page.text().split(start).skip(1).filter_map(|rest| rest.split('"').next());
+        let mut ids = HashSet::new();
+        for id in values(" id=\"") {
+            assert!(ids.insert(id), "the page has the id `{id}` twice: {}", page.text());
+        }
+        let icons: HashSet<_> = values("<symbol id=\"").collect();
+        for target in values(" href=\"#") {
+            assert!(ids.contains(target), "the page lacks the id `{target}`: {}", page.text());
+        }
+        for icon in values("<use href=\"#") {
+            assert!(icons.contains(icon), "`{icon}` is no icon: {}", page.text());
+        }
+    }
+    page
 }
 
 /// The values of all attributes in a page that contain a URL.

@@ -148,6 +148,11 @@ impl BlockSource for Holder {
         self.has_pattern
     }
 
+    async fn has_ids_again(&mut self) -> bool {
+        let report = self.context.allocator.namespace(&self.namespace).await;
+        matches!(report, Ok(Some(report)) if !report.paused && report.status.left() > 0)
+    }
+
     async fn max_advance(&mut self) -> u64 {
         let Some(cached_status) = &self.cached_status else { return u64::MAX };
         cached_status.refresh(&*self.context.allocator).await;

@@ -32,6 +32,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 const SHORT_FOR: Duration = Duration::from_secs(3);
 /// The backoff after the source had no IDs left. Each retry adds an entry to the allocators' Raft log.
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(1);
+/// How often a refused task checks whether an operator has removed the cause, perhaps through another node.
+const RECHECKED_EVERY: Duration = Duration::from_secs(10);
 /// The factor by which a request for a block shrinks each time that it is throttled.
 const SHRINKS_BY: u64 = 8;
 
@@ -48,6 +50,8 @@ pub(super) struct Refill {
     demand: Demand,
     /// Since when the reserved IDs have been too few for the measured rate.
     short_since: Option<Duration>,
+    /// When [`Self::is_refusal_over`] last asked the source.
+    rechecked_at: Duration,
     /// Whether the log has a line about the current refusal, and so needs one about its end.
     is_refusal_logged: bool,
 }
@@ -71,6 +75,7 @@ impl Refill {
             stop,
             demand: Demand::new(),
             short_since: None,
+            rechecked_at: Duration::ZERO,
             is_refusal_logged: false,
         }
     }
@@ -82,8 +87,8 @@ impl Refill {
     /// - **Normal** (neither is set). It requests a block whenever one is due, and sleeps in between.
     /// - **Just refused** (`ended` is temporary, such as a reached quota). It requests nothing for a second, or until
     ///   [`IdBuffer::reopen`]. Draws that find too few IDs fail at once with the refusal.
-    /// - **Refused earlier** (only `refused` is set). It asks again only when a draw wakes it. A block is still due, so
-    ///   a timer would add an entry to the Raft log every second even without any client.
+    /// - **Refused earlier** (only `refused` is set). It asks again only when a draw wakes it, or the source has IDs
+    ///   again. A block is still due, so asking on a timer would keep adding entries to the Raft log.
     /// - **Ended** (`ended` is permanent). It never asks again, but the reserved IDs can still be drawn.
     /// - **Gone** ([`Ended::Gone`]). It ends as if the node had stopped, and gives up the reserved IDs.
     pub(super) async fn run(mut self) {
@@ -96,7 +101,7 @@ impl Refill {
             // Reset before the pool is checked: any request after this point, even during a refill, wakes this task
             // again.
             let asked = buffer.asked.swap(false, Ordering::AcqRel);
-            let may_ask = asked || !refused;
+            let may_ask = asked || !refused || self.is_refusal_over().await;
             if self.wants_block() && buffer.arrivals.borrow().ended.is_none() && may_ask {
                 let filled = self.fill(refused).await;
                 if matches!(buffer.arrivals.borrow().ended, Some(Ended::Gone(_))) {
@@ -149,6 +154,16 @@ impl Refill {
         self.done.extend(self.filler.take_finished());
         self.done.extend(self.filler.in_use());
         self.source.report_uses(buffer.leftovers.give_up(self.done)).await;
+    }
+
+    /// Without this, a node that nobody asks for IDs would report the refusal for ever, and its alert would keep firing.
+    async fn is_refusal_over(&mut self) -> bool {
+        let now = self.clock.monotonic();
+        if self.buffer.is_one_of_many || now.saturating_sub(self.rechecked_at) < RECHECKED_EVERY {
+            return false;
+        }
+        self.rechecked_at = now;
+        self.stop.run_until_cancelled(self.source.has_ids_again()).await.unwrap_or(false)
     }
 
     /// Whether to request the next block: when half of the current one is used, or when the reserved IDs last for less

@@ -19,6 +19,20 @@ pub fn period_at(periodic: &Periodic, unix_ms: u64) -> Option<Period> {
     Periods::of(periodic)?.at(unix_ms)
 }
 
+/// Whether a periodic namespace could ever issue this ID: it is a real date, followed by a counter from 1 on.
+pub fn is_dated(periodic: &Periodic, id: u64) -> bool {
+    let date = || {
+        let number = u32::try_from(periodic.last_period(id)).ok().filter(|it| periodic.ids(*it).contains(&id))?;
+        let (year, month, day) = match periodic.unit {
+            PeriodUnit::Day => (number / 10_000, number / 100 % 100, number % 100),
+            PeriodUnit::Month => (number / 100, number % 100, 1),
+            PeriodUnit::Year => (number, 1, 1),
+        };
+        Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()
+    };
+    date().is_some_and(|date| date.year() >= 1970)
+}
+
 impl Periods {
     /// `None` if this version doesn't know the time zone.
     pub fn of(periodic: &Periodic) -> Option<Self> {
@@ -65,6 +79,15 @@ impl Periods {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_id_has_a_real_date_and_a_counter() {
+        let has = |unit, id| is_dated(&Periodic { unit, time_zone: "UTC".to_owned(), digits: 2 }, id);
+        assert!([2_028_022_901, 2_026_123_199].map(|id| has(PeriodUnit::Day, id)) == [true; 2]);
+        assert!([2_027_022_901, 2_026_130_101, 2_026_123_100, 42].map(|id| has(PeriodUnit::Day, id)) == [false; 4]);
+        assert!(has(PeriodUnit::Month, 20_261_201) && !has(PeriodUnit::Month, 20_261_301));
+        assert!(has(PeriodUnit::Year, 202_601) && !has(PeriodUnit::Year, 101));
+    }
 
     fn periods(unit: PeriodUnit, zone: &str) -> Periods {
         Periods::of(&Periodic { unit, time_zone: zone.to_owned(), digits: 4 }).unwrap()

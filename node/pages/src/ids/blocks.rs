@@ -35,7 +35,7 @@ pub(super) struct Picture {
     /// The blocks, the lowest first.
     pub(super) pieces: Vec<Piece>,
     pub(super) lanes: Vec<Lane>,
-    /// Whether nodes hold older blocks too.
+    /// Whether older blocks are live too.
     pub(super) omits_live: bool,
 }
 
@@ -223,12 +223,14 @@ impl Lane {
         let (live, orphans): (Vec<&Piece>, Vec<_>) =
             pieces.iter().filter(|piece| piece.mark == Mark::Live).partition(|piece| Some(piece.holder) == latest);
         let range = |piece: &Piece| format!("{}–{}", piece.first, piece.last);
+        // A node that has restarted or crashed no longer has its live blocks, and only the node itself knows that.
+        let verb = if is_own { "holds" } else { "has received" };
         let mut holds = match &live[..] {
             [] => String::new(),
             _ if is_own && !own.has_ids => "has none of these IDs left".to_owned(),
-            [only] => format!("holds {}", range(only)),
-            [one, other] => format!("holds {} and {}", range(one), range(other)),
-            [earlier @ .., last] => format!("holds {} and {} earlier blocks", range(last), earlier.len()),
+            [only] => format!("{verb} {}", range(only)),
+            [one, other] => format!("{verb} {} and {}", range(one), range(other)),
+            [earlier @ .., last] => format!("{verb} {} and {} earlier blocks", range(last), earlier.len()),
         };
         if !orphans.is_empty() {
             holds += " (its earlier live blocks are from before a restart)";
@@ -259,7 +261,7 @@ mod tests {
         let [small, large, .., last] = &picture.pieces[..] else { panic!("too few pieces") };
         assert!(small.width > 2.0 && small.width < large.width && last.x + last.width <= 100.0);
         assert!(picture.pieces.windows(2).all(|pair| pair[0].x + pair[0].width < pair[1].x));
-        assert_eq!(picture.lanes[1].holds, "holds 1–1,000");
+        assert_eq!(picture.lanes[1].holds, "has received 1–1,000");
     }
 
     #[test]

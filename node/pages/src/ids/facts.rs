@@ -90,7 +90,7 @@ fn accounts(namespace: &NamespaceReport, left: Option<u64>) -> Vec<(&'static str
         vec![("Granted", meaning, granted)]
     } else {
         vec![
-            ("Live", "in blocks that nodes hold, issued or not", number(live)),
+            ("Live", "in blocks without a report yet, issued or not", number(live)),
             ("Used", "reported as issued", number(used)),
             ("Returned", "unused, and never issued", number(returned)),
             ("Lost", "never reported, after a crash or restore", number(lost)),

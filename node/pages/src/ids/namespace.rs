@@ -1,4 +1,4 @@
-//! `/ui/ids/namespaces/{name}`: which node holds which IDs of a namespace, its accounts, and how to use it.
+//! `/ui/ids/namespaces/{name}`: which node has which IDs of a namespace, its accounts, and how to use it.
 
 use std::sync::Arc;
 
@@ -38,8 +38,8 @@ struct NamespacePage<'a> {
     layout: Layout,
     name: &'a NamespaceName,
     path: String,
-    /// `None` if no allocator has answered.
     is_retired: bool,
+    /// `None` if no allocator has answered.
     facts: Option<Facts>,
     blocks: Blocks,
     /// Whether this node gets no new IDs from the allocators.

@@ -1,18 +1,29 @@
-//! Where an ID comes from, in words.
+//! Where an ID comes from, in words. They claim no more than the table in `docs/ids/id-audit.md`.
 
-use stint_api::http::html::format::{day, number, time};
+use stint_api::http::html::format::{number, time};
 use stint_idgen::allocator::{GrantFate, GrantRecord};
 use stint_idgen::base62;
+use stint_idgen::snowflake::Snowflake;
+use stint_model::domain::periods::is_dated;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::coordination::NamespaceReport;
 use stint_model::ports::id_source::IdRun;
 use stint_service::decode_ids::{DecodedId, IdState, Trace};
+
+const UNKNOWN: &str = "Unknown whether it was issued";
+const NOT_ISSUED: &str = "Nobody has this ID";
+/// A Snowflake ID that was made just now can be this far ahead of this node's clock.
+const CLOCK_ERROR_MS: u64 = 60_000;
 
 /// What is known about an ID.
 #[derive(Debug, Default)]
 pub(super) struct Origin {
-    pub(super) title: String,
+    /// Whether the ID was issued.
+    pub(super) title: &'static str,
+    /// Why.
+    pub(super) reason: &'static str,
     pub(super) block: Option<Block>,
-    /// Labels and values to display, such as `("Status", "Given out")`.
+    /// Labels and values to display, such as `("As a number", "42")`.
     pub(super) facts: Vec<(&'static str, String)>,
 }
 
@@ -26,37 +37,31 @@ pub(super) struct Block {
 }
 
 impl Origin {
-    /// Describes a decoded ID.
-    pub(super) fn new(decoded: DecodedId) -> Self {
-        let id = decoded.id;
+    /// Describes a decoded ID. Snowflake IDs and lost tenants have no `namespace`.
+    pub(super) fn new(decoded: DecodedId, namespace: Option<&NamespaceReport>, now_ms: u64) -> Self {
+        let (id, plain) = (decoded.id, decoded.counter.unwrap_or(decoded.id));
+        let periodic = namespace.and_then(|it| it.shape.as_ref()?.periodic());
         let mut origin = match decoded.trace {
-            Trace::NotIssued => Self {
-                title: "Nobody has this ID yet".to_owned(),
-                facts: vec![("Status", "It will be given out later".to_owned())],
-                ..Self::default()
-            },
-            Trace::Unknown => Self {
-                title: "Not known after the restore".to_owned(),
-                facts: vec![("Status", "It may have been given out after the backup".to_owned())],
-                ..Self::default()
-            },
-            Trace::Unconfirmed => Self {
-                title: "Not known at the moment".to_owned(),
-                facts: vec![("Status", "No leader confirms that it is free, so it may have been given out".to_owned())],
-                ..Self::default()
-            },
-            Trace::Granted { grant, run, state } => Self::granted(decoded.counter.unwrap_or(id), &grant, run, state),
-            Trace::Forgotten { before_ms } => Self {
-                title: format!("From {} or earlier", day(UnixMs::from_clock(before_ms))),
-                facts: vec![("Status", "Granted or skipped. Ordered IDs and old blocks have no record".to_owned())],
-                ..Self::default()
-            },
-            Trace::Snowflake(snowflake) => {
-                let made = UnixMs::from_clock(snowflake.timestamp_ms);
-                let worker = snowflake.worker.get();
-                let facts = vec![("Made by", format!("Worker {worker}")), ("When", time(made))];
-                Self { title: format!("Made on {}", day(made)), facts, block: None }
+            _ if periodic.is_some_and(|periodic| !is_dated(periodic, id)) => {
+                Self::saying("Not an ID of this namespace", "Its IDs are a real date, followed by a counter from 1 on.")
             }
+            Trace::NotIssued if namespace.is_some_and(|it| it.retired) => {
+                Self::saying(NOT_ISSUED, "The namespace is retired, and issues nothing unless an admin reinstates it.")
+            }
+            Trace::NotIssued if periodic.is_none() && namespace.is_some_and(|it| is_beyond_quota(it, plain)) => {
+                Self::saying(NOT_ISSUED, "It lies beyond the namespace’s limit, which an admin can raise.")
+            }
+            Trace::NotIssued => Self::saying(NOT_ISSUED, "It may be issued later, or never."),
+            Trace::Unknown => Self::saying(UNKNOWN, "The restored backup lacks it, but it may have been issued since."),
+            Trace::Unconfirmed => Self::saying(UNKNOWN, "At the moment, no leader confirms that it is still free."),
+            Trace::Granted { grant, run, state } => Self::granted(plain, &grant, run, state),
+            Trace::Forgotten { .. } if namespace.is_some_and(|it| it.status.ordered) => {
+                Self::saying(UNKNOWN, "It was granted or skipped. Stint keeps no record of ordered IDs.")
+            }
+            Trace::Forgotten { .. } => {
+                Self::saying(UNKNOWN, "It was skipped, or its block is too old to be on record.")
+            }
+            Trace::Snowflake(snowflake) => Self::snowflake(snowflake, now_ms),
         };
         origin.facts.extend(decoded.counter.map(|counter| ("Counter, before scrambling", number(counter))));
         origin.facts.push(("As a number", id.to_string()));
@@ -67,27 +72,51 @@ impl Origin {
         origin
     }
 
+    fn saying(title: &'static str, reason: &'static str) -> Self {
+        Self { title, reason, ..Self::default() }
+    }
+
     /// Describes an ID in a granted block. In a scrambled namespace, `id` and `run` are the counters before scrambling.
     fn granted(id: u64, grant: &GrantRecord, run: IdRun, state: IdState) -> Self {
-        let node = if grant.label.is_empty() { "a node that is gone" } else { &grant.label };
-        // Very old records have no time.
-        let when = (grant.granted_at_ms > 0).then(|| UnixMs::from_clock(grant.granted_at_ms));
-        let status = match (state, grant.fate) {
-            (IdState::Unused, _) => "Never given out: its node stopped before using it",
-            (IdState::Lost, _) => "Its node was lost. Either the ID was given out already, or it never will be",
-            (IdState::Granted, GrantFate::Live) => "In use: it was given out, or will be soon",
-            (IdState::Granted, _) => "Given out",
+        let (title, reason) = match (state, grant.fate) {
+            (IdState::Unused, _) => ("Never issued", "Its node gave up the block before this ID. Nobody will get it."),
+            (IdState::Lost, _) => (UNKNOWN, "Its node never reported on the block. If it wasn’t, it never will be."),
+            (IdState::Granted, GrantFate::Live) => {
+                (UNKNOWN, "Its node hasn’t reported on the block. It may still be using it, or it may have crashed.")
+            }
+            (IdState::Granted, _) => ("Issued", "Its node has reported it as used."),
         };
-        let block = format!("{node}, in block {} of {} IDs", number(grant.grant.0), number(run.count()));
-        let mut facts = vec![("Given to", block), ("Status", status.to_owned())];
-        facts.extend(when.map(|when| ("When", time(when))));
-        let position = id.saturating_sub(run.first()) / (run.end() - run.first()).div_ceil(100);
-        Self {
-            title: when.map_or_else(|| format!("From {node}"), |when| format!("From {node}, on {}", day(when))),
-            block: Some(Block { first: number(run.first()), last: number(run.end() - run.step()), position }),
-            facts,
+        let node = if grant.label.is_empty() { "a node that is gone" } else { &grant.label };
+        let mut facts = vec![
+            ("Block", format!("Number {}, with {} IDs", number(grant.grant.0), number(run.count()))),
+            ("Block granted to", node.to_owned()),
+        ];
+        // Very old records have no time.
+        if grant.granted_at_ms > 0 {
+            facts.push(("Block granted at", time(UnixMs::from_clock(grant.granted_at_ms))));
         }
+        let position = id.saturating_sub(run.first()) / (run.end() - run.first()).div_ceil(100);
+        let block = Block { first: number(run.first()), last: number(run.end() - run.step()), position };
+        Self { title, reason, block: Some(block), facts }
     }
+
+    fn snowflake(parts: Snowflake, now_ms: u64) -> Self {
+        let said = if parts.timestamp_ms > now_ms + CLOCK_ERROR_MS {
+            Self::saying("Its time is in the future", "It may be mistyped, or come from a generator with another epoch.")
+        } else {
+            Self::saying(UNKNOWN, "Stint keeps no record of Snowflake IDs. This is what the number itself says.")
+        };
+        let facts = vec![
+            ("Time in the ID", time(UnixMs::from_clock(parts.timestamp_ms))),
+            ("Worker ID", parts.worker.get().to_string()),
+        ];
+        Self { facts, ..said }
+    }
+}
+
+/// Whether the quota ends before this ID, which hasn't been granted.
+fn is_beyond_quota(NamespaceReport { status, .. }: &NamespaceReport, id: u64) -> bool {
+    status.spec.quota.is_some() && status.spec.counter(id) >= Some(status.floor + status.left())
 }
 
 #[cfg(test)]
@@ -106,23 +135,17 @@ mod tests {
             granted_at_ms: 1_797_475_269_000,
             fate,
         };
-        let run = IdRun::new(412_608_001, 2_000, 1);
-        Origin::new(DecodedId {
-            id: 412_608_733,
-            code: None,
-            counter: None,
-            trace: Trace::Granted { grant, run, state },
-        })
+        let trace = Trace::Granted { grant, run: IdRun::new(412_608_001, 2_000, 1), state };
+        Origin::new(DecodedId { id: 412_608_733, code: None, counter: None, trace }, None, 0)
     }
 
     #[test]
     fn an_id_is_traced_to_its_node_and_block() {
         let origin = granted(GrantFate::Live, IdState::Granted);
-        assert_eq!(origin.title, "From shortener-2:8080, on 17 December 2026");
         let expected = [
-            ("Given to", "shortener-2:8080, in block 206,305 of 2,000 IDs"),
-            ("Status", "In use: it was given out, or will be soon"),
-            ("When", "02:41:09 UTC, 17 December 2026"),
+            ("Block", "Number 206,305, with 2,000 IDs"),
+            ("Block granted to", "shortener-2:8080"),
+            ("Block granted at", "02:41:09 UTC, 17 December 2026"),
             ("As a number", "412608733"),
             ("In letters", "RvGNZ"),
         ];
@@ -132,11 +155,11 @@ mod tests {
     }
 
     #[test]
-    fn the_status_says_whether_the_id_was_given_out() {
-        let status = |fate, state| granted(fate, state).facts[1].1.clone();
+    fn only_a_report_tells_whether_the_id_was_issued() {
         let returned = GrantFate::Returned { used_to: 412_609_000 };
-        assert_eq!(status(returned, IdState::Granted), "Given out");
-        assert!(status(returned, IdState::Unused).starts_with("Never given out"));
-        assert!(status(GrantFate::Lost, IdState::Lost).starts_with("Its node was lost"));
+        assert_eq!(granted(returned, IdState::Granted).title, "Issued");
+        assert_eq!(granted(returned, IdState::Unused).title, "Never issued");
+        assert_eq!(granted(GrantFate::Live, IdState::Granted).title, UNKNOWN);
+        assert_eq!(granted(GrantFate::Lost, IdState::Lost).title, UNKNOWN);
     }
 }

@@ -9,7 +9,7 @@ use stint_idgen::base62;
 use stint_model::domain::identity::Identity;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::id_source::IdRun;
-use stint_service::decode_ids::DecodeError;
+use stint_service::decode_ids::{DecodeError, Trace};
 use stint_service::namespaces::NamespaceChange;
 
 use super::origin::Origin;
@@ -46,6 +46,9 @@ pub(super) struct Drawn {
 pub(super) struct NewQuota {
     pub(super) namespace: String,
     pub(super) quota: String,
+    /// The quota about which the page has asked, because it leaves no IDs.
+    #[serde(default)]
+    pub(super) asked: Option<u64>,
 }
 
 impl Default for Wanted {
@@ -97,7 +100,13 @@ fn range(run: &IdRun) -> String {
 pub(super) async fn find_origin(api: &IdApi, sender: &Identity, namespace: &str, id: &str) -> Result<Origin, Problem> {
     let namespace = namespace_name("namespace", namespace.to_owned())?;
     match api.decode.decode_for(sender, &namespace, &without_separators(id.trim()), false).await {
-        Ok(decoded) => Ok(Origin::new(decoded)),
+        Ok(decoded) => {
+            let report = match decoded.trace {
+                Trace::Snowflake(_) => None,
+                _ => api.namespaces.get(sender, &namespace).await.ok(),
+            };
+            Ok(Origin::new(decoded, report.as_ref(), api.clock.unix_ms()))
+        }
         Err(DecodeError::Malformed) => Err(Problem::new(
             ProblemKind::IdNotFound,
             "an ID is a number, letters and digits, or a text such as ord_00000000004k8",
@@ -107,11 +116,20 @@ pub(super) async fn find_origin(api: &IdApi, sender: &Identity, namespace: &str,
 }
 
 impl NewQuota {
-    pub(super) async fn set(&self, api: &IdApi, admin: &Permit<Administer>) -> Result<(), Problem> {
+    /// Saves the quota, and returns `true`. If it leaves no IDs, the page first has to ask: somebody who means "5,000
+    /// more" would stop the namespace.
+    pub(super) async fn set(&mut self, api: &IdApi, admin: &Permit<Administer>) -> Result<bool, Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
-        let change = NamespaceChange { quota: Some(whole_number("quota", &self.quota)?), ..NamespaceChange::default() };
+        let asked = self.asked.take();
+        let quota = whole_number("quota", &self.quota)?;
+        let granted = api.namespaces.get(admin, &namespace).await?.status.totals.granted;
+        if quota != asked && quota.is_some_and(|quota| quota <= granted) {
+            self.asked = quota;
+            return Ok(false);
+        }
+        let change = NamespaceChange { quota: Some(quota), ..NamespaceChange::default() };
         api.namespaces.change(admin, &namespace, change).await?;
-        Ok(())
+        Ok(true)
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stint_api::http::html::format::{rounded, span};
 use stint_idgen::allocator::Shape;
-use stint_service::namespaces::RemainingIds;
+use stint_service::namespaces::{Order, RemainingIds};
 
 use super::kinds;
 
@@ -33,6 +33,8 @@ pub(super) struct Row {
     /// If the current period has no IDs left: when the next period begins, such as "starts again tomorrow".
     pub(super) restart: Option<&'static str>,
     pub(super) rate: Option<String>,
+    /// Why it is unknown how long a running namespace lasts.
+    pub(super) no_rate: Option<&'static str>,
     pub(super) ends_soon: bool,
 }
 
@@ -57,6 +59,11 @@ impl Row {
             0 => format!("{per_day} a day"),
             per_hour => format!("{} an hour", rounded(per_hour)),
         });
+        let no_rate = match supply.order {
+            _ if supply.lasts.is_some() || supply.bound.is_none() || supply.is_retired => None,
+            Order::None => Some("no use reported lately"),
+            Order::Ordered | Order::Compact => Some("ordered IDs have no rate on record"),
+        };
         let has_counters = supply.name.is_links() || matches!(supply.shape, Some(Shape::Scrambled { .. }));
         Self {
             name: supply.name.to_string(),
@@ -84,6 +91,7 @@ impl Row {
             lasts,
             restart,
             rate,
+            no_rate,
             ends_soon: supply.lasts.is_some_and(|lasts| lasts < SOON),
         }
     }
@@ -92,7 +100,6 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use stint_idgen::allocator::{PeriodUnit, Periodic};
-    use stint_service::namespaces::Order;
 
     use super::*;
 
@@ -151,5 +158,8 @@ mod tests {
         assert_eq!((&*row.left, &*row.lasts, row.rate.as_deref()), ("Plenty", "Centuries", Some("5 a day")));
         let unused = Row::new(&RemainingIds { quota: None, left, lasts: None, per_day: None, ..supply() });
         assert_eq!((&*unused.lasts, unused.rate, unused.ends_soon), ("–", None, false));
+        let compact = Row::new(&RemainingIds { order: Order::Compact, lasts: None, per_day: None, ..supply() });
+        assert_eq!(unused.no_rate, Some("no use reported lately"));
+        assert_eq!((compact.no_rate, row.no_rate), (Some("ordered IDs have no rate on record"), None));
     }
 }

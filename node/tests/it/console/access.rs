@@ -59,7 +59,7 @@ async fn a_session_may_do_what_its_key_may_until_the_key_is_removed() {
             assert_eq!(send(browser.clone()).await.status, status, "{path} {form}");
         }
     }
-    assert_shows(&browsers[0].open("/ui/ids/namespaces/bookings").await, &["holds which counters", "Look up"]);
+    assert_shows(&browsers[0].open("/ui/ids/namespaces/bookings").await, &["received which counters", "Look up"]);
     let hidden = browsers[1].open("/ui/ids/namespaces/bookings").await;
     assert!(!hidden.text().contains("<rect") && !hidden.text().contains("Look up"), "{}", hidden.text());
     assert!(!browsers[2].open("/ui/ids").await.text().contains("users"));
@@ -119,7 +119,7 @@ async fn sessions_follow_the_secret_and_other_ports_cannot_use_them() {
 async fn only_admins_see_the_blocks_of_links() {
     let node = TestNode::start().await;
     node.client().create(&json!({ "url": "https://example.com/" })).await;
-    for (scope, status, text) in [("admin", 200, "holds which counters"), ("ids", 403, "Only admins")] {
+    for (scope, status, text) in [("admin", 200, "received which counters"), ("ids", 403, "Only admins")] {
         let key = node.client().post("/api/v1/keys", &json!({ "name": "reader", "scopes": [scope] })).await.json();
         let browser = Browser::signed_in(&node.client(), key["key"].as_str().unwrap()).await;
         assert_eq!(browser.open("/api/v1/namespaces/links/grants").await.status, status);
