@@ -10,9 +10,9 @@
 //   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, until one is cleared
 //   <div data-refresh id="name">               is loaded again every second
 //   <p data-stale hidden>                      is shown there while the server doesn't answer
-//   <strong data-live="address">               always shows the latest number of clicks from this stream
+//   <strong data-live="address">               always shows the latest number of clicks from this stream, and #statistics follows
+//   <small data-offline hidden>                is shown while that stream is broken
 //   <div data-time-zone="UTC">                 is loaded again with the browser's time zone, if that is another one
-//   <div data-empty>                           is loaded again when that number has changed
 //   <nav data-zone-cookie="path">              tells the pages below the path the browser's time zone
 //   <select data-own-zone>                     gets the browser's time zone
 
@@ -200,22 +200,46 @@ if (document.querySelector("[data-refresh]")) setTimeout(keepFresh, 1000);
 const loadStatistics = async () => {
   const address = new URL(location.href);
   if (zone && !address.searchParams.get("tz")) address.searchParams.set("tz", zone);
-  const fresh = (await load(address).catch(() => null))?.getElementById("statistics");
-  if (fresh) document.getElementById("statistics").replaceWith(fresh);
+  const page = await load(address).catch(() => null);
+  for (const part of document.querySelectorAll("#statistics, #since")) update(part, page?.getElementById(part.id) ?? part);
+  return Boolean(page?.getElementById("statistics"));
 };
 
 const live = document.querySelector("[data-live]");
-let stream;
+let [areFiguresOld, isFollowing] = [false, false];
+// Loads the figures at once, and then every ten seconds until they have the last click.
+const followCount = async () => {
+  areFiguresOld = true;
+  if (isFollowing || !document.getElementById("statistics")) return;
+  for (isFollowing = true; areFiguresOld; ) {
+    areFiguresOld = false;
+    if (!(await loadStatistics())) areFiguresOld = true;
+    await new Promise((resume) => setTimeout(resume, 10_000));
+  }
+  isFollowing = false;
+};
+
+let [stream, retry, pause] = [null, null, 1000];
 const watch = () => {
   stream?.close();
+  clearTimeout(retry);
   // Browsers open only six connections to a server, so hidden tabs must not keep any.
   if (document.hidden) return;
+  const offline = document.querySelector("[data-offline]");
   stream = new EventSource(live.dataset.live);
-  stream.onmessage = async ({ data }) => {
+  stream.onmessage = ({ data }) => {
     const { clicks } = JSON.parse(data);
     const text = `${clicks.toLocaleString("en")} ${clicks === 1 ? "click" : "clicks"}`;
-    if (text !== live.textContent && document.querySelector("[data-empty]:not(:focus-within)")) await loadStatistics();
-    live.textContent = text;
+    if (text !== live.textContent) followCount();
+    [live.textContent, offline.hidden, pause] = [text, true, 1000];
+  };
+  // After a status such as 502, a browser doesn't connect again by itself.
+  stream.onerror = () => {
+    stream.close();
+    // Each stream ends after ten minutes, so the first error is no outage yet.
+    offline.hidden = pause === 1000;
+    retry = setTimeout(watch, pause);
+    pause = Math.min(2 * pause, 30_000);
   };
 };
 if (live) {

@@ -16,7 +16,7 @@ use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Name, Query};
 use stint_api::http::find_link::find;
 use stint_api::http::html::form::CheckedForm;
-use stint_api::http::html::format::{self, day};
+use stint_api::http::html::format;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::html::zone::Zone;
@@ -102,7 +102,8 @@ async fn show(
         return bin::deleted(&api, &session, &code, false).await;
     };
     // Load the page header first, so that its click total never includes a click that the statistics below lack.
-    let head = Head::load(&api, &session, &link, &Look::default(), &zone).await?;
+    let shown_zone = zone.unless(&query.tz).unwrap_or_else(|_| zone.clone());
+    let head = Head::load(&api, &session, &link, &Look::default(), &shown_zone).await?;
     let selection = Selection::link(&session.permit()?, &link)?;
     let statistics = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Team).await? {
         Ok(statistics) => statistics,
@@ -158,7 +159,7 @@ impl Head {
             period: period(content, zone),
             expired_url: content.options.expired_url.as_ref().map(ToString::to_string),
             other_names: link.naming.former_codes.iter().map(other_name).collect(),
-            created: day(link.created_at),
+            created: zone.at(link.created_at).strftime("%-d %B %Y").to_string(),
             clicks: format::clicks(clicks.get(&link.key).copied().unwrap_or(0)),
             inactive_reason: inactive_reason(api, link, UnixMs::from_clock(api.clock.unix_ms())),
             disabled: content.disabled.clone(),

@@ -14,7 +14,7 @@ use stint_api::http::html::format::{clicks, number};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::domain::statistics::figures::Counts;
-use stint_model::domain::statistics::values::Values;
+use stint_model::domain::statistics::values::{Kind, Values};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::Depth;
 use stint_service::stats::{MAX_EXACT, Report, ReportRequest, Selection};
@@ -90,9 +90,13 @@ impl Statistics {
             if let Some(advice) = period.error {
                 return Err(Problem::new(ProblemKind::InvalidQuery, advice));
             }
-            let request = ReportRequest { depth: Depth::Full, before: None, top_links: MAX_EXACT, ..request };
+            let request = ReportRequest { depth: Depth::Full, top_links: MAX_EXACT, ..request };
             let report = api.stats.report(&of, &request).await?;
-            return Ok(Err(table::table(api, &period, &report, tag_note(&of), audience).into_response()));
+            let mut table = table::table(api, &period, &report, &query, audience);
+            for note in tag_note(&of).into_iter().chain(notes(&of, &report)) {
+                table.add_note(&note);
+            }
+            return Ok(Err(table.into_response()));
         }
         Ok(Ok(Self::load(api, &of, &request, query, period, audience).await?))
     }
@@ -107,7 +111,7 @@ impl Statistics {
     ) -> Result<Self, Problem> {
         let Period { calendar, interval, .. } = &period;
         let report = api.stats.report(of, request).await?;
-        let notes = notes(&report);
+        let notes = notes(of, &report);
         let Report { period: figures, before: earlier, top } = report;
         let whole = ReportRequest::new(calendar.whole(), Depth::Overview);
         let missing = match of.with_missing_codes() {
@@ -151,13 +155,20 @@ fn tag_note(of: &Selection) -> Option<String> {
     })
 }
 
-/// Notes that say which figures of a report are approximate.
-fn notes(report: &Report) -> Vec<String> {
+/// Notes that say which figures of a report are approximate, or seem to disagree.
+fn notes(of: &Selection, report: &Report) -> Vec<String> {
     let most = number(MAX_EXACT as u64);
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
          clicks on every day can be missing. The top tags have the clicks that links got while they had them, so a \
          tag’s own page can differ."
     );
-    report.top.is_partial.then_some(of_top).into_iter().collect()
+    let of_links: u64 = report.top.links.iter().map(|link| link.clicks).sum();
+    let has_other_reason = of.is_tagged_at_click() || report.period.values.is_cut(Kind::UtmCampaign);
+    let of_hand_over = (of_links > report.period.total.people && !has_other_reason).then(|| {
+        "The top links have more clicks than the total. A link that is handed over from another team brings its clicks \
+         along, but they stay in that team’s total."
+            .to_owned()
+    });
+    report.top.is_partial.then_some(of_top).into_iter().chain(of_hand_over).collect()
 }

@@ -61,10 +61,11 @@ async fn show(
         Err(file) => return Ok(file),
     };
     let StatisticsQuery { tag, domain, owner, campaign, .. } = &statistics.query;
-    let (sharing, shared) = match (owner.is_empty() && domain.is_empty() && campaign.is_empty(), tag.is_empty()) {
-        (true, true) => (None, sharing::of_team(&api, &session, &statistics.query).await?),
-        (true, false) => (Sharing::load(&api, &session, &Shown::Tag(tag.clone())).await?, Shares::default()),
-        (false, _) => (None, Shares::default()),
+    let sharing = if owner.is_empty() && !tag.is_empty() { Sharing::load(&api, &session, &Shown::Tag(tag.clone())).await? } else { None };
+    let shared = if [tag, domain, owner, campaign].iter().all(|filter| filter.is_empty()) {
+        sharing::of_team(&api, &session, &statistics.query).await?
+    } else {
+        Shares::default()
     };
     let layout = Layout::new(&api, Some(&session), Section::Statistics);
     let domains = domain_choice::for_filter(&api, session.identity.caller, domain);

@@ -77,9 +77,11 @@ impl ShareStats {
         Ok(self.audit.record(by, action, details, change).await?)
     }
 
-    /// A page of what the sender's team shares, the newest first, and the `skip` of the next page.
+    /// A page of what the sender's team shares, the newest first, and the `skip` of the next page. Admins also get
+    /// the shares of links that were made without signing in, because no team lists those.
     pub async fn of_team(&self, by: &Permit<WriteLinks>, skip: u32) -> Result<(Vec<Shown>, Option<u32>), StoreError> {
-        let mut shared = self.store.shared_by(by.caller.owner, skip, usize::from(LISTED) + 1).await?;
+        let also = if by.caller.may_touch(OwnerId::ANONYMOUS) { OwnerId::ANONYMOUS } else { by.caller.owner };
+        let mut shared = self.store.shared_by([by.caller.owner, also], skip, usize::from(LISTED) + 1).await?;
         let next = (shared.len() > usize::from(LISTED)).then(|| skip.saturating_add(LISTED.into()));
         shared.truncate(LISTED.into());
         let found = futures_util::future::try_join_all(shared.into_iter().map(|what| self.find(what))).await?;

@@ -9,6 +9,7 @@
 mod selection;
 mod sums;
 mod top;
+mod top_tags;
 
 use std::collections::{BTreeSet, HashMap};
 use std::convert::Infallible;
@@ -165,12 +166,7 @@ impl LinkStats {
     }
 
     async fn total_of(&self, subjects: Vec<Subject>) -> Result<u64, StoreError> {
-        let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
-        let mut total = 0;
-        for subject in subjects {
-            total += self.store.clicks(subject, today).await?.total;
-        }
-        Ok(total)
+        Ok(if subjects.is_empty() { 0 } else { self.store.totals(&subjects).await?.values().sum() })
     }
 
     /// Like [`Self::total`], but cached for a second, however many people watch. `None` if the store doesn't respond.
@@ -189,23 +185,9 @@ impl LinkStats {
         Ok(total.saturating_sub(days.iter().map(|(_, clicks)| clicks).sum()))
     }
 
-    /// A lower bound for the first day with stored clicks of the selection. `None` if it has never had a click.
+    /// A lower bound for the first day with stored clicks of the selection, by people or bots. `None` if it has never
+    /// had one.
     pub async fn first_day(&self, of: &Selection) -> Result<Option<Day>, StoreError> {
-        let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
-        let first_of = async |subject| {
-            let ClickTotals { total, days } = self.store.clicks(subject, Day(0)).await?;
-            if total == 0 {
-                return Ok::<_, StoreError>(None);
-            }
-            // The days are sorted newest first.
-            Ok(Some(days.last().map_or(today, |(day, _)| *day)))
-        };
-        if let Source::Links { links, .. } = &of.source {
-            let clicked = self.store.totals(&links.iter().map(|link| link.key).collect::<Vec<_>>()).await?;
-            let created = links.iter().filter(|link| clicked.contains_key(&link.key)).map(|link| link.created_at).min();
-            let of_all = first_of(Subject::ALL).await?.unwrap_or(today);
-            return Ok(created.map(|created| Day::of(created).max(of_all)));
-        }
         // Links can have clicks from before they got a tag.
         let subjects = match &of.source {
             Source::Groups(filter) if of.is_tagged_at_click() => {
@@ -213,11 +195,11 @@ impl LinkStats {
             }
             _ => of.subjects(),
         };
-        let mut days = Vec::new();
-        for subject in subjects {
-            days.extend(first_of(subject).await?);
+        if let Some(day) = self.store.first_day(&subjects).await? {
+            return Ok(Some(day));
         }
-        Ok(days.into_iter().min())
+        let has_undated = self.total_of(subjects).await? > 0;
+        Ok(has_undated.then(|| Day::of(UnixMs::from_clock(self.clock.unix_ms()))))
     }
 
     /// Trims the spaces around `tag`, unless the untrimmed spelling has clicks.
@@ -235,8 +217,9 @@ impl LinkStats {
 
     /// The total clicks of each of these links. Links without clicks are left out.
     pub async fn totals(&self, by: &Permit<ReadLinks>, links: &[Link]) -> Result<HashMap<Key, u64>, StoreError> {
-        let keys: Vec<Key> = links.iter().filter(|link| by.caller.may_touch(link.owner)).map(|link| link.key).collect();
-        self.store.totals(&keys).await
+        let keys = links.iter().filter(|link| by.caller.may_touch(link.owner)).map(|link| link.key);
+        let totals = self.store.totals(&keys.map(Subject::link).collect::<Vec<_>>()).await?;
+        Ok(links.iter().filter_map(|link| Some((link.key, *totals.get(&Subject::link(link.key))?))).collect())
     }
 }
 

@@ -6,6 +6,7 @@ mod cors;
 mod forms;
 mod link_campaigns;
 mod link_form;
+mod live_count;
 mod marketing;
 mod mistakes;
 mod nothing_lost;

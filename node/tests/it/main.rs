@@ -93,6 +93,7 @@ mod social;
 mod sso;
 mod startup;
 mod statistics;
+mod statistics_agree;
 mod statistics_pages;
 #[path = "../support/root.rs"]
 mod support;

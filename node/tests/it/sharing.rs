@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::Browser;
+use crate::support::{Browser, TestNode};
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
 use crate::support::statistics::wait_for_visits;
@@ -56,4 +56,19 @@ async fn an_address_shows_only_its_own_clicks_and_nothing_after_it_was_revoked()
         }
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_campaign_can_not_be_shared_and_only_admins_find_the_shares_of_anonymous_links() {
+    let node = TestNode::start().await;
+    node.visitor().create(&json!({ "url": "https://example.com/", "alias": "nobody" })).await;
+    let (mut admin, (editor, _)) = (Browser::signed_in(&node.client(), &node.key).await, Browser::of_shop(&node.client()).await);
+    for page in ["/ui/links/nobody?", "/ui/statistics?tag=fair&"] {
+        let [all, one] = [admin.open(page).await, admin.open(&format!("{page}campaign=acme")).await];
+        assert!(all.text().contains("value=\"share\"") && !one.text().contains("value=\"share\""), "{page}");
+        assert!(one.text().contains("One campaign can’t be shared"), "{page}");
+    }
+    share(&mut admin, ("link", "nobody")).await;
+    assert!(admin.open("/ui/statistics").await.text().contains("/ui/links/nobody#share"));
+    assert!(!editor.open("/ui/statistics").await.text().contains("nobody"));
 }

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use crate::support::fleet::on_both_databases;
+use crate::support::people::between;
 use crate::support::statistics::wait_for_visits;
 use crate::support::{Browser, TestNode, away_from_midnight, in_parallel};
 
@@ -116,4 +117,27 @@ async fn imported_clicks_are_explained_instead_of_denied() {
     assert!(!page.text().contains(NEVER_CLICKED));
     node.client().create(&json!({ "url": "https://example.com/new", "alias": "new" })).await;
     assert!(browser.open("/ui/links/new").await.text().contains(NEVER_CLICKED));
+}
+
+#[tokio::test]
+async fn a_table_has_the_rows_of_its_page_and_all_includes_bots() {
+    away_from_midnight(0).await;
+    let node = TestNode::start().await;
+    let (client, browser) = (node.client(), Browser::signed_in(&node.client(), &node.key).await);
+    client.create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+    client.get_with("/sale", &[("user-agent", "Googlebot")]).await;
+    wait_for_visits(&client, "/api/v1/stats", 0, 1).await;
+    assert!(!browser.open("/ui/links/sale?period=all").await.text().contains("No click was counted"));
+    client.get("/sale").await;
+    client.get_with("/sale", &[("dnt", "1")]).await;
+    wait_for_visits(&client, "/api/v1/stats", 2, 1).await;
+    let table = browser.open("/ui/statistics?format=csv").await;
+    for row in [r#""referrer","(not tracked)","1""#, r#","2","1","1""#, "\n\"total_before\",", "\n\"code_before\","] {
+        assert!(table.text().contains(row), "{row}: {}", table.text());
+    }
+    // At any time, these zones have different dates.
+    let since = async |zone: &str| {
+        between(&browser.open(&format!("/ui/links/sale?tz={zone}")).await, "id=\"since\">", '<').to_owned()
+    };
+    assert_ne!(since("Pacific/Kiritimati").await, since("Pacific/Pago_Pago").await);
 }

@@ -80,6 +80,29 @@ async fn among_over_a_thousand_links_the_best_of_the_period_are_found_and_counte
 }
 
 #[tokio::test]
+async fn a_tag_of_many_links_with_one_click_each_leads_the_top_tags() {
+    on_both_databases(async |admin| {
+        let (browser, shop) = Browser::of_shop(&admin).await;
+        // The links of the mailing lead neither the day nor all time, and over a hundred other tags do.
+        let link = |n: usize| {
+            let (tag, clicks) = if n < 110 { (format!("tag-{n}"), 9) } else { ("mailing".to_owned(), 1) };
+            json!({ "url": "https://example.com/", "alias": format!("link-{n}"), "tags": [tag], "restore": { "clicks": clicks } })
+        };
+        assert_eq!(shop.post("/api/v1/links/bulk", &(0..1100).map(link).collect()).await.status, 200);
+        in_parallel(8, 0..110, async |n| click(&shop, &format!("/link-{n}"), 2).await).await;
+        wait_for_visits(&shop, "/api/v1/stats", 220, 0).await;
+        in_parallel(8, 110..140, async |n| click(&shop, &format!("/link-{n}"), 1).await).await;
+        for days in [30, 365] {
+            let stats = wait_for_visits(&shop, &format!("/api/v1/stats?group=tag&limit=1&days={days}"), 250, 0).await;
+            assert_eq!(group(&stats, "tag"), "mailing=30");
+        }
+        assert!(browser.open("/ui/statistics").await.text().contains(">mailing</a>"));
+        assert!(browser.open("/ui/statistics?format=csv").await.text().contains(r#""tag","mailing","30""#));
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn days_that_can_not_be_shown_are_explained() {
     let node = TestNode::start().await;
     let browser = Browser::signed_in(&node.client(), &node.key).await;

@@ -99,8 +99,11 @@ pub trait ClickStore: ClickQueue {
     /// How often people clicked: in total, and on each day from `since` on.
     async fn clicks(&self, subject: Subject, since: Day) -> Result<ClickTotals, StoreError>;
 
-    /// The total clicks of each of these links. Links without clicks are left out.
-    async fn totals(&self, keys: &[Key]) -> Result<HashMap<Key, u64>, StoreError>;
+    /// The total clicks of each subject. Subjects without clicks are left out.
+    async fn totals(&self, subjects: &[Subject]) -> Result<HashMap<Subject, u64>, StoreError>;
+
+    /// The first stored day on which people or bots have followed one of these subjects.
+    async fn first_day(&self, subjects: &[Subject]) -> Result<Option<Day>, StoreError>;
 
     /// Everything that is known about the clicks of some days.
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError>;

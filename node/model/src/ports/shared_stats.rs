@@ -62,5 +62,5 @@ pub trait SharedStatsStore: Send + Sync + std::fmt::Debug + 'static {
     async fn shared_under(&self, secret: &str) -> Result<Option<Shareable>, StoreError>;
 
     /// What a team shares, the newest first: at most `limit`.
-    async fn shared_by(&self, owner: OwnerId, skip: u32, limit: usize) -> Result<Vec<Shareable>, StoreError>;
+    async fn shared_by(&self, owners: [OwnerId; 2], skip: u32, limit: usize) -> Result<Vec<Shareable>, StoreError>;
 }

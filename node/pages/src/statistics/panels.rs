@@ -55,13 +55,31 @@ pub(crate) struct Row {
 
 /// All panels that have data. `missing` has the requests for codes that don't exist.
 pub(super) fn all(figures: &Figures, missing: &Values, query: &StatisticsQuery) -> Vec<Panel> {
-    // Every tracked click has a referrer, even if it is empty.
-    let tracked = sum(&figures.values.ranking(Kind::Referrer, 0));
+    let tracked = tracked(&figures.values);
     let panel = |panel: (Kind, _, _)| match panel.0 {
         Kind::Code => Panel::new(panel, missing, [0; 2], query),
         _ => Panel::new(panel, &figures.values, [figures.total.people, tracked], query),
     };
     PANELS.into_iter().filter_map(panel).collect()
+}
+
+/// Every tracked click has a referrer, even if it is empty.
+pub(super) fn tracked(values: &Values) -> u64 {
+    sum(&values.ranking(Kind::Referrer, 0))
+}
+
+/// The rows for the clicks that have none of the values in `ranking`.
+pub(super) fn rest(kind: Kind, ranking: &Ranking, [people, tracked]: [u64; 2], query: &StatisticsQuery) -> Vec<(&'static str, u64)> {
+    let known = sum(ranking);
+    let mut rows = match kind {
+        Kind::Via => vec![("Other clicks", people.saturating_sub(known))],
+        Kind::UtmSource if query.campaign().is_some() => vec![("No known source", people.saturating_sub(known))],
+        // No row for the remaining clicks, because most clicks have no UTM parameters.
+        _ if is_utm(kind) => Vec::new(),
+        _ => vec![("Not recognised", tracked.saturating_sub(known)), ("Not tracked", people.saturating_sub(tracked))],
+    };
+    rows.retain(|(_, clicks)| *clicks > 0);
+    rows
 }
 
 /// Ranks the values of a kind, and merges equivalent values: `xmas` and `Xmas`, or the hosts of one site. Each merged
@@ -114,17 +132,8 @@ impl Panel {
         };
         let mut rows: Vec<Row> = shown.iter().map(of_value).collect();
         let others = if is_whole { known - shown.iter().map(|(_, clicks)| clicks).sum::<u64>() } else { 0 };
-        let rest = match kind {
-            Kind::Via => vec![("Other clicks", people.saturating_sub(known))],
-            Kind::UtmSource if query.campaign().is_some() => vec![("No known source", people.saturating_sub(known))],
-            // No row for the remaining clicks, because most clicks have no UTM parameters.
-            _ if is_utm(kind) => Vec::new(),
-            _ => {
-                vec![("Not recognised", tracked.saturating_sub(known)), ("Not tracked", people.saturating_sub(tracked))]
-            }
-        };
-        let rest = std::iter::once(("Others", others)).chain(rest);
-        rows.extend(rest.filter(|(_, clicks)| *clicks > 0).map(|(name, clicks)| row(name, clicks)));
+        rows.extend((others > 0).then(|| row("Others", others)));
+        rows.extend(rest(kind, &ranking, [people, tracked], query).into_iter().map(|(name, clicks)| row(name, clicks)));
         let which = if count < ranking.top.len() { "the top" } else { "all" };
         let more = (!is_whole).then(|| (format!("Show {which} {count}"), query.with(&[("all", kind.name())])));
         (count > 0 || kind == Kind::UtmSource && ranking.is_cut && people > 0).then_some(Self {

@@ -2,41 +2,54 @@
 
 use stint_api::http::state::Api;
 use stint_api::http::wire::stats_table::Table;
-use stint_model::domain::statistics::values::{Kind, Ranking};
+use stint_model::domain::link::Link;
+use stint_model::domain::statistics::values::Kind;
 use stint_service::stats::{Ranked, Report};
 
 use super::choices::Period;
-use super::panels::grouped;
+use super::panels::{grouped, rest, tracked};
 use super::sources::source;
-use super::{Audience, notes};
+use super::{Audience, StatisticsQuery};
 
-/// The table of a report. Countries, languages and devices keep their codes, as in the API.
-pub(super) fn table(
-    api: &Api,
-    period: &Period,
-    report: &Report,
-    tag_note: Option<String>,
-    audience: Audience,
-) -> Table {
-    let mut table = Table::new(&period.calendar, period.interval, &report.period);
-    for Ranked { item: link, clicks, .. } in &report.top.links {
-        table.add_value(Kind::Code.name(), Some(&api.short_url(link.domain(), &api.code(link))), *clicks);
+/// The table of a report. Countries, languages and devices keep their codes, as in the API. The groups whose names end
+/// in `_before` have the figures of the earlier period.
+pub(super) fn table(api: &Api, period: &Period, report: &Report, query: &StatisticsQuery, audience: Audience) -> Table {
+    let Report { period: figures, before, top } = report;
+    let mut table = Table::new(&period.calendar, period.interval, figures);
+    let url = |link: &Link| api.short_url(link.domain(), &api.code(link));
+    let tags = if audience == Audience::Team { &top.tags[..] } else { &[] };
+    for Ranked { item: link, clicks, .. } in &top.links {
+        table.add_value(Kind::Code.name(), Some(&url(link)), *clicks);
     }
-    for Ranked { item: tag, clicks, .. } in report.top.tags.iter().filter(|_| audience == Audience::Team) {
+    for Ranked { item: tag, clicks, .. } in tags {
         table.add_value("tag", Some(tag), *clicks);
     }
+    let all = [figures.total.people, tracked(&figures.values)];
     for kind in Kind::ALL {
-        let Ranking { top, others, .. } = grouped(&report.period.values, kind);
-        for (value, clicks) in &top {
+        let ranking = grouped(&figures.values, kind);
+        for (value, clicks) in &ranking.top {
             table.add_value(kind.name(), Some(if kind == Kind::Referrer { source(value) } else { value }), *clicks);
         }
-        if others > 0 {
-            table.add_value(kind.name(), None, others);
+        if ranking.others > 0 {
+            table.add_value(kind.name(), None, ranking.others);
+        }
+        for (name, clicks) in rest(kind, &ranking, all, query).into_iter().filter(|_| !ranking.top.is_empty()) {
+            table.add_value(kind.name(), Some(&format!("({})", name.to_lowercase())), clicks);
         }
     }
-    table.note_cuts(&report.period, Kind::ALL);
-    for note in tag_note.into_iter().chain(notes(report)) {
-        table.add_note(&note);
+    table.add_counts("total", &period.words(), &figures.total);
+    if let Some((before, words)) = before.as_ref().zip(period.words_before()) {
+        table.add_counts("total_before", &words, &before.total);
+        for Ranked { item: link, before, .. } in &top.links {
+            table.add_value("code_before", Some(&url(link)), *before);
+        }
+        for Ranked { item: tag, before, .. } in tags {
+            table.add_value("tag_before", Some(tag), *before);
+        }
+        for (name, _) in grouped(&figures.values, Kind::UtmCampaign).top {
+            table.add_value("utm_campaign_before", Some(&name), before.values.clicks_with(Kind::UtmCampaign, &name));
+        }
     }
+    table.note_cuts(figures, Kind::ALL);
     table
 }

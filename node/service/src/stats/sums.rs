@@ -107,7 +107,7 @@ impl LinkStats {
         let shared = || (Arc::clone(&self.store), Arc::clone(&links));
         let (store, all) = shared();
         let find = async move {
-            let is_busy = store.totals(&keys).await?.values().sum::<u64>() >= MIN_CLICKS;
+            let is_busy = store.totals(&all).await?.values().sum::<u64>() >= MIN_CLICKS;
             if is_busy { store.unsummed_days(of, &all, today).await } else { Ok(Vec::new()) }
         };
         for day in self.gently(find).await? {

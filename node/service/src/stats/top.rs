@@ -1,14 +1,12 @@
-//! Finds the links and tags with the most clicks in a period, and the links of a tag.
+//! Finds the links with the most clicks in a period, and the links of a tag.
 //!
 //! Up to [`MAX_EXACT`] clicked links, all of them are counted. Above that, the candidates are the links that led on a day
 //! of the period, and those with the most clicks of all time. Their numbers are exact too, but a link can be missing.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::label::caseless;
 use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::statistics::calendar::Calendar;
@@ -17,6 +15,7 @@ use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::ports::link_store::StoreError;
 
+use super::top_tags::Tags;
 use super::{LinkStats, ReportRequest, Selection, Source};
 use crate::lists::LinkFilter;
 use crate::long_reads::ReadError;
@@ -30,8 +29,6 @@ const EVERGREENS: usize = 50;
 /// The row budget for a ranking, which reads a row for each link and day. In a long period, only the best candidates
 /// that fit the budget are counted, but at least three for each link that is shown.
 const MAX_ROWS: usize = 15_000;
-/// How many tags of the candidate links are counted for the top tags.
-const CANDIDATE_TAGS: usize = 50;
 
 /// A link or tag, and how often people clicked it.
 #[derive(Clone, Debug)]
@@ -66,7 +63,7 @@ impl Top {
     fn of_all(mut links: Vec<Ranked<Link>>, ignores_case: bool) -> Self {
         // Sort first, so that each tag gets the spelling of its most clicked link.
         links.sort_by_key(|link| Reverse(link.clicks));
-        let tags = add_up_tags(&links, ignores_case).into_iter().map(|tag| tag.ranked).collect();
+        let tags = Tags::of_links(&links, ignores_case).into_ranked();
         Self { links: most_first(links), tags: most_first(tags), is_partial: false }
     }
 }
@@ -111,7 +108,7 @@ impl LinkStats {
         self.rank_links(&mut links[..affordable.min(candidates.len())], request.top_links, of, request).await?;
         // Rank tags only in unfiltered reports, because a tag's statistics can't be split by domain or by another tag.
         let tags = if is_of_team && filter.domain == OnDomain::Any && filter.tags.is_empty() && of.campaign.is_none() {
-            self.rank_tags(add_up_tags(&links, of.ignores_case), request).await?
+            self.rank_tags(Tags::of_links(&links, of.ignores_case), filter, request).await?
         } else {
             Vec::new()
         };
@@ -143,21 +140,6 @@ impl LinkStats {
             self.count(&subjects(&links[..compared.min(links.len())]), request.before.as_ref(), campaign).await?;
         links.iter_mut().zip(before).for_each(|(link, before)| link.before = before);
         Ok(())
-    }
-
-    /// Reads the clicks of the most promising `tags` from the tags' own statistics rows.
-    async fn rank_tags(
-        &self,
-        mut tags: Vec<Tagged>,
-        request: &ReportRequest,
-    ) -> Result<Vec<Ranked<String>>, StoreError> {
-        tags.sort_by_key(|tag| Reverse(tag.ranked.clicks));
-        tags.truncate(CANDIDATE_TAGS);
-        let subjects: Vec<_> = tags.iter().map(Tagged::subjects).collect();
-        let clicks = self.count(&subjects, Some(&request.top_period), None).await?;
-        let before = self.count(&subjects, request.before.as_ref(), None).await?;
-        let counted = tags.into_iter().zip(clicks).zip(before);
-        Ok(counted.map(|((tag, clicks), before)| Ranked { item: tag.ranked.item, clicks, before }).collect())
     }
 
     /// All links that match `filter`. `None` if there are too many to count one by one.
@@ -194,7 +176,7 @@ impl LinkStats {
     }
 
     /// The clicks of each item (a link or tag) in a period. An item lists the stored statistics that add up to it.
-    async fn count(
+    pub(super) async fn count(
         &self,
         items: &[Vec<Subject>],
         period: Option<&Calendar>,
@@ -206,43 +188,8 @@ impl LinkStats {
     }
 }
 
-/// A tag, the clicks of its links, and how the links of each owner spell it.
-struct Tagged {
-    ranked: Ranked<String>,
-    spellings: BTreeMap<OwnerId, Vec<String>>,
-}
-
-impl Tagged {
-    fn subjects(&self) -> Vec<Subject> {
-        self.spellings.iter().flat_map(|(owner, spellings)| Subject::of_spellings(*owner, spellings)).collect()
-    }
-}
-
 fn unranked(links: &[Link]) -> Vec<Ranked<Link>> {
     links.iter().map(|link| Ranked { item: link.clone(), clicks: 0, before: 0 }).collect()
-}
-
-fn add_up_tags(links: &[Ranked<Link>], ignores_case: bool) -> Vec<Tagged> {
-    let mut tags = BTreeMap::new();
-    for Ranked { item: link, clicks, before } in links {
-        let mut counted = HashSet::new();
-        for tag in link.content_or_blank().tags.iter() {
-            let name = if ignores_case { caseless(tag) } else { tag.to_owned() };
-            let Tagged { ranked, spellings } = tags.entry(name.clone()).or_insert_with(|| Tagged {
-                ranked: Ranked { item: tag.to_owned(), clicks: 0, before: 0 },
-                spellings: BTreeMap::new(),
-            });
-            let spellings = spellings.entry(link.owner).or_default();
-            if spellings.iter().all(|known| known != tag) {
-                spellings.push(tag.to_owned());
-            }
-            if counted.insert(name) {
-                ranked.clicks += clicks;
-                ranked.before += before;
-            }
-        }
-    }
-    tags.into_values().collect()
 }
 
 fn most_first<T>(mut all: Vec<Ranked<T>>) -> Vec<Ranked<T>> {

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use stint_model::domain::statistics::period::Window;
+use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::ports::click_store::{HistoryQuery, QuarterRange};
@@ -41,4 +41,9 @@ pub(crate) async fn clicks_of_each(
         ..HistoryQuery::of_days(subjects.to_vec(), window.first, window.last)
     };
     Ok(history(db, &query).await?.by_subject)
+}
+
+/// The first day for which any of the subjects has a row.
+pub(crate) async fn first_day(db: &mut dyn ClickStatements, subjects: &[Subject]) -> sqlx::Result<Option<Day>> {
+    Ok(db.first_days(&numbers(subjects)).await?.into_iter().filter_map(|(_, day)| Day::new(day?)).min())
 }

@@ -64,9 +64,3 @@ pub(crate) fn numbers(subjects: &[Subject]) -> Vec<i64> {
 pub(crate) fn stored(clicks: u64) -> i64 {
     i64::try_from(clicks).unwrap_or(i64::MAX)
 }
-
-/// Converts database rows of (key, clicks).
-pub(crate) fn totals(rows: Vec<(i64, i64)>) -> Result<HashMap<Key, u64>, StoreError> {
-    let total = |(key, clicks)| Some((Key::new(key)?, u64::try_from(clicks).ok()?));
-    rows.into_iter().map(total).collect::<Option<_>>().ok_or(StoreError::Corrupt { what: "the clicks of a link" })
-}

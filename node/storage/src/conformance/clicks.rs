@@ -66,8 +66,10 @@ pub(crate) async fn clicks_are_counted_by_link_and_day(store: &dyn ClickStore) {
     let since_today = store.clicks(link(5), TODAY).await.unwrap();
     assert_eq!(since_today, ClickTotals { total: 9, days: vec![(TODAY, 7)] }, "the total covers all days");
     assert_eq!((total(store, 6).await, total(store, -9).await), (1, 1));
-    let totals = store.totals(&[5, -9, 77].map(key)).await.unwrap();
-    assert_eq!(totals, [(key(5), 9), (key(-9), 1)].into());
+    let totals = store.totals(&[5, -9, 77].map(link)).await.unwrap();
+    assert_eq!(totals, [(link(5), 9), (link(-9), 1)].into());
+    assert_eq!(store.first_day(&[77, 6, 5].map(link)).await.unwrap(), Some(YESTERDAY));
+    assert_eq!(store.first_day(&[link(77)]).await.unwrap(), None);
 }
 
 pub(crate) async fn a_chunk_counts_once_however_often_it_comes(store: &dyn ClickStore) {

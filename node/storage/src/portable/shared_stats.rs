@@ -67,10 +67,11 @@ impl<S: Statements> SharedStatsStore for Portable<S> {
         self.0.read("find shared statistics", find, &[text(secret)]).await?.pop().map(shareable).transpose()
     }
 
-    async fn shared_by(&self, owner: OwnerId, skip: u32, limit: usize) -> Result<Vec<Shareable>, StoreError> {
-        let list = "SELECT key, owner_id, tag FROM shared_statistics WHERE owner_id = $1
-                    ORDER BY created_at DESC, key LIMIT $2 OFFSET $3";
-        let rows = self.0.read("list shared statistics", list, &[number(owner.0), number(limit), number(skip)]).await?;
+    async fn shared_by(&self, owners: [OwnerId; 2], skip: u32, limit: usize) -> Result<Vec<Shareable>, StoreError> {
+        let list = "SELECT key, owner_id, tag FROM shared_statistics WHERE owner_id IN ($1, $2)
+                    ORDER BY created_at DESC, key LIMIT $3 OFFSET $4";
+        let values = [number(owners[0].0), number(owners[1].0), number(limit), number(skip)];
+        let rows = self.0.read("list shared statistics", list, &values).await?;
         rows.into_iter().map(shareable).collect()
     }
 }

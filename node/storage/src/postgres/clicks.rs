@@ -31,8 +31,8 @@ use super::connection::was_rolled_back;
 use super::failed;
 use super::servers::Servers;
 use super::statements::within;
-use crate::clicks::reads::{clicks_of_each, history};
-use crate::clicks::rows::totals;
+use crate::clicks::reads::{clicks_of_each, first_day, history};
+use crate::clicks::rows::numbers;
 use crate::clicks::{reset, retention, sums};
 use crate::columns::key;
 
@@ -96,13 +96,18 @@ impl ClickStore for PgClickStore {
         ClickTotals::from_rows(self.read("read a link's clicks", find).await?)
     }
 
-    async fn totals(&self, keys: &[Key]) -> Result<HashMap<Key, u64>, StoreError> {
-        let wanted: &Vec<i64> = &keys.iter().map(|key| key.get()).collect();
+    async fn totals(&self, subjects: &[Subject]) -> Result<HashMap<Subject, u64>, StoreError> {
+        let wanted = &numbers(subjects);
         let find = |mut db: Connection| async move {
             let find = "SELECT key, clicks FROM click_totals WHERE key = ANY($1)";
             sqlx::query_as(find).bind(wanted).fetch_all(&mut *db).await
         };
-        totals(self.read("read the clicks of links", find).await?)
+        self.read("read the clicks of links", find).await.map(Subject::with_clicks)
+    }
+
+    async fn first_day(&self, subjects: &[Subject]) -> Result<Option<Day>, StoreError> {
+        let find = |mut db: Connection| async move { first_day(&mut *db, subjects).await };
+        self.read("find the first day with clicks", find).await
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {

@@ -20,8 +20,8 @@ use stint_model::ports::click_store::{
 use stint_model::ports::link_store::StoreError;
 
 use super::{SqliteStore, begin, failed};
-use crate::clicks::reads::{clicks_of_each, history};
-use crate::clicks::rows::totals;
+use crate::clicks::reads::{clicks_of_each, first_day, history};
+use crate::clicks::rows::numbers;
 use crate::clicks::{reset, retention, sums};
 use crate::columns::key;
 
@@ -41,11 +41,16 @@ impl ClickStore for SqliteStore {
         ClickTotals::from_rows(rows)
     }
 
-    async fn totals(&self, keys: &[Key]) -> Result<HashMap<Key, u64>, StoreError> {
-        let keys: serde_json::Value = keys.iter().map(|key| key.get()).collect();
+    async fn totals(&self, subjects: &[Subject]) -> Result<HashMap<Subject, u64>, StoreError> {
+        let keys: serde_json::Value = numbers(subjects).into();
         let select = "SELECT key, clicks FROM click_totals WHERE key IN (SELECT value FROM json_each(?))";
         let query = sqlx::query_as(select).bind(keys.to_string());
-        totals(query.fetch_all(&self.readers).await.map_err(failed("read the clicks of links"))?)
+        query.fetch_all(&self.readers).await.map(Subject::with_clicks).map_err(failed("read the clicks of links"))
+    }
+
+    async fn first_day(&self, subjects: &[Subject]) -> Result<Option<Day>, StoreError> {
+        let read = async { first_day(&mut *self.readers.acquire().await?, subjects).await };
+        read.await.map_err(failed("find the first day with clicks"))
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {

@@ -162,8 +162,12 @@ impl ClickStore for Database {
         self.store.clicks(subject, since).await
     }
 
-    async fn totals(&self, keys: &[Key]) -> Result<HashMap<Key, u64>, StoreError> {
-        self.store.totals(keys).await
+    async fn totals(&self, subjects: &[Subject]) -> Result<HashMap<Subject, u64>, StoreError> {
+        self.store.totals(subjects).await
+    }
+
+    async fn first_day(&self, subjects: &[Subject]) -> Result<Option<Day>, StoreError> {
+        self.store.first_day(subjects).await
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {

@@ -6,7 +6,7 @@ use csv::{QuoteStyle, Writer, WriterBuilder};
 use jiff::Zoned;
 use stint_model::domain::spreadsheet::safe;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
-use stint_model::domain::statistics::figures::Figures;
+use stint_model::domain::statistics::figures::{Counts, Figures};
 use stint_model::domain::statistics::values::Kind;
 
 const HEADERS: [(HeaderName, &str); 3] = [
@@ -25,14 +25,19 @@ pub struct Table(Writer<Vec<u8>>);
 impl Table {
     /// A table with the header and one row for each time interval.
     pub fn new(calendar: &Calendar, interval: Interval, figures: &Figures) -> Self {
-        let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec());
+        let mut table = Self(WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec()));
         for (start, counts) in calendar.starts().iter().zip(&figures.intervals) {
             let start = if interval == Interval::Hour { rfc_3339(start) } else { start.date().to_string() };
-            let counts = [counts.people, counts.bots, counts.visitors].map(|count| count.to_string());
-            let [people, bots, visitors] = counts.each_ref().map(String::as_str);
-            table.write_record([interval.name(), &start, people, bots, visitors]).expect(WRITABLE);
+            table.add_counts(interval.name(), &start, counts);
         }
-        Self(table)
+        table
+    }
+
+    /// Adds a row with the numbers of an interval or a period.
+    pub fn add_counts(&mut self, group: &str, when: &str, counts: &Counts) {
+        let counts = [counts.people, counts.bots, counts.visitors].map(|count| count.to_string());
+        let [people, bots, visitors] = counts.each_ref().map(String::as_str);
+        self.0.write_record([group, when, people, bots, visitors]).expect(WRITABLE);
     }
 
     /// Adds a row, such as the clicks for the `value` `DE` in the `group` `country`. `None` is written as `(others)`.

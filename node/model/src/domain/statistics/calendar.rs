@@ -54,6 +54,8 @@ pub struct Calendar {
     /// The beginning of each interval, and the end of the last one.
     bounds: Vec<Zoned>,
     quarters: Vec<Quarter>,
+    /// Whether the intervals are hours.
+    pub(super) is_hourly: bool,
 }
 
 impl Calendar {
@@ -80,12 +82,12 @@ impl Calendar {
             bounds.push(std::mem::replace(&mut start, next));
         }
         bounds.push(end);
-        Self::with_bounds(bounds)
+        Some(Self { is_hourly: interval == Interval::Hour, ..Self::with_bounds(bounds)? })
     }
 
     fn with_bounds(bounds: Vec<Zoned>) -> Option<Self> {
         let quarters = bounds.iter().map(quarter).collect::<Option<_>>()?;
-        (bounds.len() > 1).then_some(Self { bounds, quarters })
+        (bounds.len() > 1).then_some(Self { bounds, quarters, is_hourly: false })
     }
 
     /// This calendar's whole range as a single interval.
@@ -95,6 +97,7 @@ impl Calendar {
         Self {
             bounds: ends.map(|at| self.bounds[at].clone()).into(),
             quarters: ends.map(|at| self.quarters[at]).into(),
+            is_hourly: false,
         }
     }
 

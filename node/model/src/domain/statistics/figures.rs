@@ -12,7 +12,8 @@ pub struct Counts {
     pub people: u64,
     /// Requests by programs.
     pub bots: u64,
-    /// How many different people there were. Somebody who comes back on another day (in UTC) counts again.
+    /// How many different people there were. Somebody who comes back on another day (in UTC) counts again. Within
+    /// a UTC day, they count only for the first day, week or month in which they came, but for each hour.
     pub visitors: u64,
 }
 
@@ -43,7 +44,7 @@ impl Figures {
             if whole.is_none() && !quarters.is_empty() {
                 figures.add_parts(calendar, *day, tally, quarters);
             } else if let Some(at) = whole.or_else(|| calendar.position_of_date(*day)) {
-                figures.intervals[at].add(tally);
+                figures.intervals[at].add(Counts::of(tally));
                 figures.add_details(tally);
             }
         }
@@ -53,8 +54,11 @@ impl Figures {
     }
 
     /// Adds a day that belongs to several intervals, or of which only a part belongs to the range.
+    ///
+    /// If each part had all its visitors, somebody who came before and after local midnight would count in two rows but
+    /// once in the total. So a part gets only those whom the earlier parts of the report lack.
     fn add_parts(&mut self, calendar: &Calendar, day: Day, tally: &Tally, quarters: &[(Quarter, Tally)]) {
-        let (mut known, mut inside) = (Counts::default(), Tally::default());
+        let (mut known, mut inside) = (Tally::default(), Tally::default());
         for part in quarters.chunk_by(|one, next| calendar.position(one.0) == calendar.position(next.0)) {
             let mut sum = Tally::default();
             for (_, quarter) in part {
@@ -62,18 +66,24 @@ impl Figures {
             }
             known.people += sum.people;
             known.bots += sum.bots;
+            known.visitors.merge(&sum.visitors);
             if let Some(at) = calendar.position(part[0].0) {
-                self.intervals[at].add(&sum);
+                let earlier = inside.visitor_count();
                 inside.merge(&sum);
+                let new = inside.visitor_count().saturating_sub(earlier).min(sum.people);
+                let visitors = if calendar.is_hourly { sum.visitor_count() } else { new };
+                self.intervals[at].add(Counts { visitors, ..Counts::of(&sum) });
             }
-        }
-        if let Some(at) = calendar.position_of_date(day) {
-            self.intervals[at].people += tally.people.saturating_sub(known.people);
-            self.intervals[at].bots += tally.bots.saturating_sub(known.bots);
         }
         let last = Quarter(day.end().0 - 1);
         let is_whole = calendar.position(day.start()).is_some() && calendar.position(last).is_some();
         self.add_details(if is_whole { tally } else { &inside });
+        if let Some(at) = calendar.position_of_date(day) {
+            let people = tally.people.saturating_sub(known.people);
+            let visitors = tally.visitor_count().saturating_sub(known.visitor_count()).min(people);
+            self.intervals[at].add(Counts { people, bots: tally.bots.saturating_sub(known.bots), visitors });
+            self.total.visitors += if is_whole { 0 } else { visitors };
+        }
     }
 
     fn add_details(&mut self, tally: &Tally) {
@@ -83,10 +93,14 @@ impl Figures {
 }
 
 impl Counts {
-    fn add(&mut self, tally: &Tally) {
-        self.people += tally.people;
-        self.bots += tally.bots;
-        self.visitors += tally.visitor_count();
+    fn of(tally: &Tally) -> Self {
+        Self { people: tally.people, bots: tally.bots, visitors: tally.visitor_count() }
+    }
+
+    const fn add(&mut self, other: Self) {
+        self.people += other.people;
+        self.bots += other.bots;
+        self.visitors += other.visitors;
     }
 }
 
@@ -152,7 +166,12 @@ mod tests {
                 let calendar = Calendar::new(&zone, "2026-10-27".parse().unwrap(), days, interval).unwrap();
                 let figures = Figures::new(&calendar, &history);
                 let bounds: Vec<_> = calendar.starts().iter().chain([calendar.end()]).map(Zoned::timestamp).collect();
-                let expected: Vec<_> = bounds.windows(2).map(|pair| counted(&clicks, pair[0], pair[1])).collect();
+                let row = |pair: &[Timestamp]| {
+                    let [own, until, before] = [(pair[0], pair[1]), (bounds[0], pair[1]), (bounds[0], pair[0])]
+                        .map(|(from, to)| counted(&clicks, from, to));
+                    if interval == Interval::Hour { own } else { Counts { visitors: until.visitors - before.visitors, ..own } }
+                };
+                let expected: Vec<_> = bounds.windows(2).map(row).collect();
                 assert_eq!(figures.intervals, expected, "{zone:?} {interval:?}");
                 assert_eq!(figures.total, counted(&clicks, bounds[0], bounds[bounds.len() - 1]), "{zone:?}");
                 let days = history.days.iter().map(|(day, tally)| (Period::Day(*day), tally));
