@@ -156,7 +156,8 @@ impl ListForms {
             Ok(admin) if !is_silent => unless_silent(api.patterns.list(&admin).await)?.unwrap_or_default(),
             _ => Vec::new(),
         };
-        let limited = self.new_quota.as_ref().and_then(|it| supplies.iter().find(|one| one.name.as_str() == it.namespace));
+        let limited =
+            self.new_quota.as_ref().and_then(|it| supplies.iter().find(|one| one.name.as_str() == it.namespace));
         if self.quota_refusal.is_none() {
             // Without the current quota, the form would be empty, and sending it would remove the quota.
             self.new_quota = self.new_quota.zip(limited).map(|(form, limited)| match form.asked {

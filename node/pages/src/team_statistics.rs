@@ -61,7 +61,11 @@ async fn show(
         Err(file) => return Ok(file),
     };
     let StatisticsQuery { tag, domain, owner, campaign, .. } = &statistics.query;
-    let sharing = if owner.is_empty() && !tag.is_empty() { Sharing::load(&api, &session, &Shown::Tag(tag.clone())).await? } else { None };
+    let sharing = if owner.is_empty() && !tag.is_empty() {
+        Sharing::load(&api, &session, &Shown::Tag(tag.clone())).await?
+    } else {
+        None
+    };
     let shared = if [tag, domain, owner, campaign].iter().all(|filter| filter.is_empty()) {
         sharing::of_team(&api, &session, &statistics.query).await?
     } else {

@@ -90,7 +90,9 @@ async fn unfinished_forms_of_strangers_leave_memory_for_requests_with_a_key() {
     let (address, client) = (node.node.address.to_string(), node.client());
     client.post("/api/v1/namespaces", &json!({ "name": "orders" })).await;
     let mut forms = Vec::new();
-    for (path, count, size) in [("/ui/shorten", 260, 256 << 10), ("/anything", 260, 256 << 10), ("/ui/report", 64, 16 << 10)] {
+    for (path, count, size) in
+        [("/ui/shorten", 260, 256 << 10), ("/anything", 260, 256 << 10), ("/ui/report", 64, 16 << 10)]
+    {
         forms.push(unfinished_forms(&address, path, count, size).await);
     }
     let long = json!({ "url": format!("https://example.com/{}", "a".repeat(65_000)) });

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use crate::support::{Browser, TestNode};
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
 use crate::support::statistics::wait_for_visits;
+use crate::support::{Browser, TestNode};
 
 /// Shares statistics, and returns their path.
 async fn share(browser: &mut Browser, what: (&str, &str)) -> String {
@@ -62,7 +62,8 @@ async fn an_address_shows_only_its_own_clicks_and_nothing_after_it_was_revoked()
 async fn a_campaign_can_not_be_shared_and_only_admins_find_the_shares_of_anonymous_links() {
     let node = TestNode::start().await;
     node.visitor().create(&json!({ "url": "https://example.com/", "alias": "nobody" })).await;
-    let (mut admin, (editor, _)) = (Browser::signed_in(&node.client(), &node.key).await, Browser::of_shop(&node.client()).await);
+    let (mut admin, (editor, _)) =
+        (Browser::signed_in(&node.client(), &node.key).await, Browser::of_shop(&node.client()).await);
     for page in ["/ui/links/nobody?", "/ui/statistics?tag=fair&"] {
         let [all, one] = [admin.open(page).await, admin.open(&format!("{page}campaign=acme")).await];
         assert!(all.text().contains("value=\"share\"") && !one.text().contains("value=\"share\""), "{page}");

@@ -33,6 +33,8 @@ const FIRST: Date = Date::constant(2026, 9, 18);
 /// The first days have no quarter hours, as if these had been removed.
 const UNTIMED_DAYS: i64 = 6;
 
+type Filter = fn(&Click) -> bool;
+
 #[derive(Clone, Debug)]
 struct Click {
     minute: i64,
@@ -80,7 +82,8 @@ impl Click {
 
 fn clicks(runner: &mut TestRunner) -> Vec<Click> {
     let click = (0..50 * 24 * 60_i64, 0..3_usize, proptest::option::weighted(0.8, 0..9_u32), any::<bool>());
-    let click = click.prop_map(|(minute, link, visitor, is_in_campaign)| Click { minute, link, visitor, is_in_campaign });
+    let click =
+        click.prop_map(|(minute, link, visitor, is_in_campaign)| Click { minute, link, visitor, is_in_campaign });
     proptest::collection::vec(click, 1500).new_tree(runner).unwrap().current()
 }
 
@@ -105,7 +108,8 @@ async fn store(fleet: &Fleet, clicks: &[Click]) {
 /// People, bots and visitors between two moments. Only the people of a campaign are known.
 fn counted(clicks: &[(Timestamp, &Click)], from: Timestamp, to: Timestamp, is_campaign: bool) -> [usize; 3] {
     let clicks = || clicks.iter().filter(|(at, _)| (from..to).contains(at)).map(|(_, click)| click);
-    let people = || clicks().filter(|it| it.is_in_campaign || !is_campaign).filter_map(|it| Some((it.day(), it.visitor?)));
+    let people =
+        || clicks().filter(|it| it.is_in_campaign || !is_campaign).filter_map(|it| Some((it.day(), it.visitor?)));
     let others = [clicks().filter(|it| it.visitor.is_none()).count(), people().collect::<BTreeSet<_>>().len()];
     let [bots, visitors] = if is_campaign { [0; 2] } else { others };
     [people().count(), bots, visitors]
@@ -122,13 +126,23 @@ fn rows(table: &Response, group: &str) -> Vec<[usize; 3]> {
 
 fn totals(page: &Response) -> Vec<usize> {
     let totals = page.text().split("<dl class=\"totals\">").nth(1).unwrap().split("</dl>").next().unwrap();
-    totals.split("<dd>").skip(1).map(|rest| rest.split([' ', '<']).next().unwrap().replace(',', "").parse().unwrap()).collect()
+    totals
+        .split("<dd>")
+        .skip(1)
+        .map(|rest| rest.split([' ', '<']).next().unwrap().replace(',', "").parse().unwrap())
+        .collect()
 }
 
 /// The rows and the total that the intervals in `stats` must have.
-fn expected(clicks: &[(Timestamp, &Click)], stats: &Value, by: &str, is_campaign: bool) -> (Vec<[usize; 3]>, [usize; 3]) {
-    let starts = stats["intervals"].as_array().unwrap().iter().map(|it| &it["start"]);
-    let bounds: Vec<Timestamp> = starts.chain([&stats["to"]]).map(|at| at.as_str().unwrap().parse().unwrap()).collect();
+fn expected(
+    clicks: &[(Timestamp, &Click)],
+    stats: &Value,
+    by: &str,
+    is_campaign: bool,
+) -> (Vec<[usize; 3]>, [usize; 3]) {
+    let beginnings = stats["intervals"].as_array().unwrap().iter().map(|it| &it["start"]);
+    let bounds: Vec<Timestamp> =
+        beginnings.chain([&stats["to"]]).map(|at| at.as_str().unwrap().parse().unwrap()).collect();
     let until = |to| counted(clicks, bounds[0], to, is_campaign);
     let row = |pair: &[Timestamp]| {
         let [people, bots, own] = counted(clicks, pair[0], pair[1], is_campaign);
@@ -146,7 +160,8 @@ async fn every_report_equals_the_list_of_clicks() {
     fleet.all_ready().await;
     let (mut browser, shop) = Browser::of_shop(&fleet.client(0)).await;
     for (n, tag) in ["sale", "sale", "other"].into_iter().enumerate() {
-        shop.create(&json!({ "url": format!("https://example.com/{n}"), "alias": format!("link-{n}"), "tags": [tag] })).await;
+        shop.create(&json!({ "url": format!("https://example.com/{n}"), "alias": format!("link-{n}"), "tags": [tag] }))
+            .await;
     }
     let mut runner = TestRunner::default();
     let clicks = clicks(&mut runner);
@@ -156,7 +171,7 @@ async fn every_report_equals_the_list_of_clicks() {
         let page = browser.submit_and_follow("/ui/shared", &[("do", "share"), what]).await;
         shares.push(Some(format!("/ui/shared/{}?", between(&page, "/ui/shared/", '"'))));
     }
-    let filters: [(_, _, _, fn(&Click) -> bool); 3] = [
+    let filters: [(_, _, _, Filter); 3] = [
         ("/api/v1/stats?", "/ui/statistics?", None, |click| !click.is_of_other_team()),
         ("/api/v1/links/link-0/stats?", "/ui/links/link-0?", shares.remove(0), |click| click.link == 0),
         ("/api/v1/stats?tag=sale&tagged=now&", "/ui/statistics?tag=sale&", shares.remove(0), |click| click.link < 2),

@@ -102,7 +102,10 @@ impl Origin {
 
     fn snowflake(parts: Snowflake, now_ms: u64) -> Self {
         let said = if parts.timestamp_ms > now_ms + CLOCK_ERROR_MS {
-            Self::saying("Its time is in the future", "It may be mistyped, or come from a generator with another epoch.")
+            Self::saying(
+                "Its time is in the future",
+                "It may be mistyped, or come from a generator with another epoch.",
+            )
         } else {
             Self::saying(UNKNOWN, "Stint keeps no record of Snowflake IDs. This is what the number itself says.")
         };

@@ -69,7 +69,12 @@ pub(super) fn tracked(values: &Values) -> u64 {
 }
 
 /// The rows for the clicks that have none of the values in `ranking`.
-pub(super) fn rest(kind: Kind, ranking: &Ranking, [people, tracked]: [u64; 2], query: &StatisticsQuery) -> Vec<(&'static str, u64)> {
+pub(super) fn rest(
+    kind: Kind,
+    ranking: &Ranking,
+    [people, tracked]: [u64; 2],
+    query: &StatisticsQuery,
+) -> Vec<(&'static str, u64)> {
     let known = sum(ranking);
     let mut rows = match kind {
         Kind::Via => vec![("Other clicks", people.saturating_sub(known))],

@@ -1,12 +1,10 @@
 //! The rows of `click_days` and `click_quarters`. A database can't merge their visitors and details, so a node reads a
 //! row, adds to it, and writes it back.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use stint_idgen::Key;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::Tally;
-use stint_model::ports::link_store::StoreError;
 
 /// The clicks on each link or group of links in each period, which is the number of a day or a quarter hour.
 pub(crate) type Tallies = BTreeMap<(Subject, i32), Tally>;

@@ -127,12 +127,15 @@ async fn each_link_to_a_part_of_another_page_finds_it() {
     while let Some(address) = waiting.pop() {
         let (path, anchor) = address.split_once('#').unwrap_or((&address, ""));
         let page = browser.open(path).await;
-        let is_found = page.text().contains(&format!(" id=\"{anchor}\"")) && !page.text().contains(&format!("<symbol id=\"{anchor}\""));
+        let is_found = page.text().contains(&format!(" id=\"{anchor}\""))
+            && !page.text().contains(&format!("<symbol id=\"{anchor}\""));
         assert!(anchor.is_empty() || is_found, "{address}");
         // The addresses of forms need a POST, and those of filters have no end.
         let links = addresses(&page).into_iter().filter(|it| {
             let is_link = page.text().contains(&format!("href=\"{}\"", it.replace('&', "&amp;")));
-            is_link && (it.starts_with("/ui/") || it.starts_with("/docs/")) && (it.contains('#') || !it.contains(['?', '.']))
+            is_link
+                && (it.starts_with("/ui/") || it.starts_with("/docs/"))
+                && (it.contains('#') || !it.contains(['?', '.']))
         });
         waiting.extend(links.filter(|it| seen.insert(it.clone())));
     }

@@ -65,8 +65,8 @@ async fn the_page_and_the_command_show_the_successors_end() {
     let (day, never) = (("until", "2085-05-05"), ("never", "yes"));
     for (field, said) in [(("until", ""), "until 31 January 2080"), (day, "until 5 May 2085"), (never, "has no end")] {
         let page = browser.submit_and_follow("/ui/keys/1", &[("do", "rotate"), field]).await;
-        let note = page.text().split_once("This is the new API key").unwrap().1.split('<').next().unwrap();
-        assert!(note.contains(said), "{note}");
+        let shown = page.text().split_once("This is the new API key").unwrap().1.split('<').next().unwrap();
+        assert!(shown.contains(said), "{shown}");
     }
     assert_eq!(browser.submit("/ui/keys/1", &[("do", "rotate"), day, never]).await.status, 422);
 }

@@ -15,7 +15,7 @@ use stint_model::domain::label::Title;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
 use stint_service::keys::{KeySettings, NewEnd, RotateError};
-use utoipa::openapi::schema::{AnyOf, AnyOfBuilder, KnownFormat, ObjectBuilder, SchemaFormat, Type};
+use utoipa::openapi::schema::{AnyOfBuilder, KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
@@ -63,7 +63,7 @@ pub(crate) struct RotateKeyRequest {
     expires_at: Option<String>,
 }
 
-fn time_or_never() -> AnyOf {
+fn time_or_never() -> Schema {
     let text = || ObjectBuilder::new().schema_type(Type::String);
     AnyOfBuilder::new()
         .item(text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime))))
@@ -73,6 +73,7 @@ fn time_or_never() -> AnyOf {
             "When the new key expires: RFC 3339 with a time zone, or `never`. By default, it keeps the old key's end.",
         ))
         .build()
+        .into()
 }
 
 /// An API key, without the key itself.

@@ -169,7 +169,11 @@ mod tests {
                 let row = |pair: &[Timestamp]| {
                     let [own, until, before] = [(pair[0], pair[1]), (bounds[0], pair[1]), (bounds[0], pair[0])]
                         .map(|(from, to)| counted(&clicks, from, to));
-                    if interval == Interval::Hour { own } else { Counts { visitors: until.visitors - before.visitors, ..own } }
+                    if interval == Interval::Hour {
+                        own
+                    } else {
+                        Counts { visitors: until.visitors - before.visitors, ..own }
+                    }
                 };
                 let expected: Vec<_> = bounds.windows(2).map(row).collect();
                 assert_eq!(figures.intervals, expected, "{zone:?} {interval:?}");
