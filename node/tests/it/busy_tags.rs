@@ -154,5 +154,5 @@ async fn a_link_with_two_spellings_of_a_large_tag_counts_once_for_each_and_once_
     let page = browser.open("/ui/statistics?tag=xmas").await;
     assert!(page.text().contains("<dd>3 "), "{}", page.text());
     let file = browser.open("/ui/statistics?format=csv").await.text().to_lowercase();
-    assert!(file.matches("xmas").count() == 1 && file.contains(r#""tag","xmas","3""#), "{file}");
+    assert!(file.matches("\"tag\",").count() == 1 && file.contains(r#""tag","xmas","3""#), "{file}");
 }

@@ -16,7 +16,7 @@ async fn no_request_that_leaves_the_visit_has_the_target() {
         json!({ "forward_path": true, "forward_query": true }),
         json!({ "social": { "title": "Gift" }, "redirect_status": 308 }),
         json!({ "url": "https://example.com/", "rules": [{ "url": url, "from": "2020-01-01T00:00:00Z" }] }),
-        json!({ "url": "myapp://secret", "expired_url": "https://example.com/over" }),
+        json!({ "url": "tg://secret", "expired_url": "https://example.com/over" }),
     ];
     let agents = ["Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0", "Slackbot-LinkExpanding 1.0"];
     let ends = ["", "/", "+", "%2B", "+.", "/more", "?continue=1", "+?continue=1", "?_qr+", "?a=1&_qr%2b"];

@@ -64,7 +64,7 @@ async fn moved_links_keep_their_fields_visits_and_expiry() {
         assert_eq!(old.client().delete(&format!("/api/v1/links/{code}")).await.status, 204);
     }
     eventually("the expiry", || async { old.visitor().get("/brief").await.status == 410 }).await;
-    let statuses = [410, 302, 410, 410, 410, 410, 410, 410, 302];
+    let statuses = [410, 200, 410, 410, 410, 410, 410, 410, 302];
     for code_key in CODE_KEYS {
         let new = start(code_key).await;
         let said = move_links(&old, &new, &old.dir.path().join(format!("{code_key}.ndjson"))).await;

@@ -123,8 +123,9 @@ async fn after_any_edits_of_a_table_and_of_its_links_an_update_changes_exactly_t
                     continue;
                 }
                 for (at, (saved, theirs, _)) in fates.iter().enumerate() {
+                    let unset = if COLUMNS[at].0.starts_with("forward_") { json!(false) } else { Value::Null };
                     assert_eq!(
-                        link[COLUMNS[at].0],
+                        *link.get(COLUMNS[at].0).unwrap_or(&unset),
                         value(at, edit(at).or(*theirs).unwrap_or(*saved)),
                         "{fates:?}: {link}"
                     );

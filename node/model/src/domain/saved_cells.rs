@@ -153,7 +153,9 @@ mod tests {
     fn the_hashes_stay_the_same_and_cover_every_field() {
         let (full, blank) = (LinkContent::example(), LinkContent::blank());
         let saved = SavedCells::new(None, "sale", &full);
-        assert_eq!(saved.to_string(), "HASHES");
+        let hashes = "s_1f7101fe_d55a45d4_14260c26_1eb7c54d_971f6f8a_5feceb66_a70d72e3_16624ee5_ef2d127d_b5bea41b_\
+                      ee6925b3_b5bea41b_b5bea41b_fbca322f_48a1706e_3f2500b8_90ec7192_d7a36507";
+        assert_eq!(saved.to_string(), hashes);
         assert_eq!(saved.to_string().parse::<SavedCells>().unwrap(), saved);
         assert!(saved.is_for(None, "sale") && !saved.is_for(DomainId::new(1), "sale") && !saved.is_for(None, "fair"));
         for field in LinkField::all().filter(|field| ![LinkField::OtherNames, LinkField::Social].contains(field)) {

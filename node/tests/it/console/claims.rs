@@ -27,7 +27,6 @@ async fn no_answer_contradicts_the_ids_that_callers_got() {
     let mut members = trio.start_all().await;
     let admin = trio.client(0);
     for namespace in [
-        json!({ "name": "orders", "quota": 1_000_000 }),
         json!({ "name": "compact", "compact": true }),
         json!({ "name": "daily", "kind": "periodic", "period": "day", "digits": 4 }),
     ] {
@@ -40,7 +39,7 @@ async fn no_answer_contradicts_the_ids_that_callers_got() {
     let (compact, daily) = (next(&admin, "compact").await.unwrap(), next(&admin, "daily").await.unwrap());
     let snowflake = next(&admin, "snowflake").await.unwrap();
     members.remove(2).kill().await;
-    members.push(trio.start(2, &[]).await);
+    members.push(trio.start(2, &["--serve-ids"]).await);
     assert_eq!(members.remove(1).terminate().await, Some(0));
     let browser = Browser::signed_in(&admin, KEY).await;
     eventually("a leader", || async { browser.open("/ui/ids").await.text().contains("no rate on record") }).await;
@@ -76,12 +75,12 @@ async fn a_raised_quota_ends_the_finding_on_a_node_that_nobody_asks() {
     let trio = Trio::new();
     let _members = trio.start_all().await;
     let (admin, refused) = (trio.client(0), trio.client(1));
-    admin.post("/api/v1/namespaces", &json!({ "name": "orders", "quota": 1 })).await;
-    assert_eq!([next(&refused, "orders").await, next(&refused, "orders").await], [Some(1), None]);
+    admin.post("/api/v1/namespaces", &json!({ "name": "seats", "quota": 1 })).await;
+    assert_eq!([next(&refused, "seats").await, next(&refused, "seats").await], [Some(1), None]);
     let runs_out = async || refused.get("/api/v1/diagnosis").await.text().contains("run out");
     eventually("the finding", || async { runs_out().await }).await;
     let mut browser = Browser::signed_in(&admin, KEY).await;
-    assert_eq!(browser.submit("/ui/ids/quota", &[("namespace", "orders"), ("quota", "")]).await.status, 303);
+    assert_eq!(browser.submit("/ui/ids/quota", &[("namespace", "seats"), ("quota", "")]).await.status, 303);
     eventually("its end", || async { !runs_out().await }).await;
 }
 

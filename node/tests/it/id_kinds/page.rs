@@ -31,7 +31,7 @@ async fn periodic_and_scrambled_namespaces_are_created_used_and_traced() {
     assert_shows(&drawn, &["scrambled, 6 digits", "900,000"]);
     let third = draw(&node.client(), "bookings", 3).await[2];
     let found = admin.open(&format!("/ui/ids?id={third}&namespace=bookings")).await;
-    assert_shows(&found, &["before scrambling</dt><dd>3</dd>", "In use"]);
+    assert_shows(&found, &["before scrambling</dt><dd>3</dd>", "Block granted to"]);
 }
 
 #[tokio::test]

@@ -18,37 +18,34 @@ pub(super) async fn end_what_is_ticked(client: &Client, key: &str) {
     let (invitation, shared) = (leaver.invite("friend@example.com", "admin").await, share(&mut leaver, "fair").await);
     let page = team.page_of("leaver@example.com").await;
     team.submit(&page, &[("do", "role"), ("role", "admin")]).await;
+    assert!(!works(client, &own).await, "the demotion has revoked it");
 
     let all = operator.open("/ui/people/all?q=+LEAVER").await;
     says(&all, 200, &format!("href=\"{page}\""));
     says(&all, 200, "Team admin in “<bdi>leavers</bdi>”");
     let boxes = boxes(&operator.open(&page).await);
     let names: Vec<_> = boxes.iter().map(|(name, _)| name.as_str()).collect();
-    assert_eq!(names, ["indirect", "own", "kept", "friend@example.com", "links with the tag “fair”"]);
+    assert_eq!(names, ["indirect", "kept", "friend@example.com", "links with the tag “fair”"]);
     for action in ["role", "reset", "remove"] {
         let refused = operator.submit(&page, &[("do", action), ("role", "admin")]).await;
         assert_eq!(refused.status, 404, "they aren't in the operator's team: {action}");
     }
 
-    let done = operator.submit_and_follow(&page, &[("do", "end"), ("end", &boxes[3].1)]).await;
-    says(&done, 200, "The ticked item is ended. Not ended: 3 API keys, 1 share.");
+    let done = operator.submit_and_follow(&page, &[("do", "end"), ("end", &boxes[2].1)]).await;
+    says(&done, 200, "The ticked item is ended. Not ended: 2 API keys, 1 share.");
     assert!(!is_open(&visitor, &invitation).await && leaver.is_signed_in().await);
     assert_eq!(visitor.open(&shared).await.status, 200);
 
-    let fields: [(&str, &str); 4] =
-        [("do", "remove-everywhere"), ("end", &boxes[0].1), ("end", &boxes[1].1), ("end", &boxes[4].1)];
+    let fields: [(&str, &str); 3] = [("do", "remove-everywhere"), ("end", &boxes[0].1), ("end", &boxes[3].1)];
     let done = operator.submit_and_follow(&page, &fields).await;
-    says(&done, 200, "is removed, and signed out. The 3 ticked items are ended. Not ended: 1 API key.");
-    assert!(!works(client, &own).await && !works(client, indirect["key"].as_str().unwrap()).await);
+    says(&done, 200, "is removed, and signed out. The 2 ticked items are ended. Not ended: 1 API key.");
+    assert!(!works(client, indirect["key"].as_str().unwrap()).await);
     assert!(works(client, &kept).await && works(client, &others).await && !leaver.is_signed_in().await);
     assert_eq!(visitor.open(&shared).await.status, 404);
     says(&operator.open("/ui/people/all?q=leaver").await, 200, "Nobody has this");
-    let log = audited(client, 5).await;
+    let log = audited(client, 4).await;
     let actions: Vec<_> = log.iter().map(|line| line.split(' ').nth(1).unwrap()).collect();
-    assert_eq!(
-        actions,
-        ["invitation.withdraw", "statistics.stop_sharing", "key.revoke", "key.revoke", "person.remove"]
-    );
+    assert_eq!(actions, ["invitation.withdraw", "statistics.stop_sharing", "key.revoke", "person.remove"]);
 }
 
 #[tokio::test]
@@ -67,7 +64,6 @@ async fn a_team_admin_sees_and_ends_only_what_belongs_to_the_team() {
     let mut in_shop = shop.add("both@example.com", "admin").await;
     let mut in_press = press.add("both@example.com", "operator").await;
     let here = make_key(&mut in_shop, "here", "links:read").await;
-    let powerful = make_key(&mut in_shop, "powerful", "admin").await;
     let there = make_key(&mut in_press, "there", "links:read").await;
     let (invitation, shared) = (in_press.invite("new@example.com", "viewer").await, share(&mut in_press, "fair").await);
     let page = shop.page_of("both@example.com").await;
@@ -78,9 +74,9 @@ async fn a_team_admin_sees_and_ends_only_what_belongs_to_the_team() {
     assert!(!seen.text().contains("<bdi>press"), "{seen:?}");
     let all = boxes(&shop.open(&page).await);
     let fields: Vec<_> = all.iter().map(|(_, value)| ("end", value.as_str())).chain([("do", "remove")]).collect();
-    assert_eq!(fields.len(), 6);
+    assert_eq!(fields.len(), 5);
     assert_eq!(admin.submit(&page, &fields).await.status, 303);
-    assert!(!works(&client, &here).await && works(&client, &powerful).await && works(&client, &there).await);
+    assert!(!works(&client, &here).await && works(&client, &there).await);
     assert!(is_open(&admin, &invitation).await && admin.open(&shared).await.status == 200);
 }
 

@@ -51,8 +51,8 @@ fn every_form_in_the_templates_is_protected() {
         if tag.contains("method=\"get\"") || public.iter().any(|mark| tag.contains(mark)) {
             continue;
         }
-        let has_token =
-            ["layout.csrf", "token"].iter().any(|it| form.contains(&format!("\"csrf\" value=\"{{{{ {it} }}}}")));
+        let has_token = form.contains("parts::carry(layout")
+            || ["layout.csrf", "token"].iter().any(|it| form.contains(&format!("\"csrf\" value=\"{{{{ {it} }}}}")));
         assert!(tag.contains("method=\"post\"") && has_token, "{tag}");
     }
 }
@@ -102,7 +102,7 @@ async fn a_file_is_not_imported_into_another_team() {
             .send(client.request(
                 "POST".parse().unwrap(),
                 "/ui/import",
-                &[kind, ("cookie", cookie)],
+                &[kind, OWN_PAGE[0], ("cookie", cookie)],
                 form.clone().into(),
             ))
             .await
@@ -119,7 +119,7 @@ async fn send_and_hang_up(node: &TestNode, path: &str, cookie: &str, form: &str,
     let mut stream = TcpStream::connect(node.node.address).await.unwrap();
     let request = format!(
         "POST {path} HTTP/1.1\r\nHost: {}\r\nCookie: {cookie}\r\nContent-Type: application/x-www-form-urlencoded\r\n\
-         Content-Length: {}\r\n\r\n{form}",
+         Sec-Fetch-Site: same-origin\r\nContent-Length: {}\r\n\r\n{form}",
         node.node.address,
         form.len() + missing
     );

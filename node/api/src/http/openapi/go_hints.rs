@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::path::Operation;
-use utoipa::openapi::schema::{Array, ArrayItems, Schema, SchemaType, Type};
+use utoipa::openapi::schema::{AnyOf, Array, ArrayItems, OneOf, Schema, SchemaType, Type};
 
 /// Adds the extensions to the document's named schemas.
 pub(super) fn add(schemas: &mut BTreeMap<String, RefOr<Schema>>, operations: &[&Operation]) {
@@ -50,7 +50,9 @@ fn is_nullable(schema: &Schema) -> bool {
     match schema {
         Schema::Object(object) => has_null(&object.schema_type),
         Schema::Array(array) => has_null(&array.schema_type),
-        Schema::OneOf(one_of) => one_of.items.iter().any(|item| matches!(item, RefOr::T(item) if is_nullable(item))),
+        Schema::OneOf(OneOf { items, .. }) | Schema::AnyOf(AnyOf { items, .. }) => {
+            items.iter().any(|item| matches!(item, RefOr::T(item) if is_nullable(item)))
+        }
         _ => false,
     }
 }
@@ -61,6 +63,7 @@ fn extend(schema: &mut Schema, name: &str, value: Value) {
         Schema::Array(array) => &mut array.extensions,
         Schema::OneOf(one_of) => &mut one_of.extensions,
         Schema::AllOf(all_of) => &mut all_of.extensions,
+        Schema::AnyOf(any_of) => &mut any_of.extensions,
         _ => return,
     };
     extensions.get_or_insert_default().insert(name.to_owned(), value);

@@ -66,12 +66,14 @@ async fn after_a_refusal_nothing_is_requested_until_a_client_needs_ids() {
     assert_reached(&issue(&node, 1).await);
     let asked = rig.allocator.requests().len();
     for _ in 0..20 {
+        node.clock.advance(Duration::from_secs(1));
         tokio::time::advance(Duration::from_secs(1)).await;
         tokio::task::yield_now().await;
     }
     assert_eq!(rig.allocator.requests().len(), asked, "each request would add an entry to the log");
     rig.allocator.apply(Command::UpdateNamespace { name: name("orders"), quota: None, max_block: 1 << 20 });
     for _ in 0..12 {
+        node.clock.advance(Duration::from_secs(1));
         tokio::time::advance(Duration::from_secs(1)).await;
         tokio::task::yield_now().await;
     }
