@@ -105,7 +105,8 @@ async fn on_a_terminal_a_line_counts_the_ids_and_enter_restarts_a_member() {
     let browser =
         Browser::signed_in(&Client::new(console.trim().to_owned(), None), key.rsplit(' ').next().unwrap()).await;
     let says = async |path, text, times| browser.open(path).await.text().matches(text).count() == times;
-    eventually("a block on each member", || says("/ui/ids/namespaces/demo-normal", ">has received ", 2)).await;
+    eventually("a block on each member", || says("/ui/ids/namespaces/demo-normal", "<small class=\"muted\">h", 3))
+        .await;
 
     let kill = demo.line_with("kill -9").await;
     demo.shell(&kill).await;

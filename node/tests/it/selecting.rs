@@ -40,6 +40,9 @@ async fn several_tags_in_any_case_are_counted_and_select_all_means_all_that_matc
         let unseen = browser.submit("/ui/selection", &[&all[..], &[("confirmed", "yes")]].concat()).await;
         assert!(unseen.text().contains("Tag 81 links?"), "{unseen:?}");
         let confirmed = [("confirmed", "yes"), ("counted", counted)];
+        let again = browser.submit("/ui/selection", &[&all[..], &confirmed].concat()).await;
+        assert!(again.text().contains("Tag 79 links?") && again.text().contains("have left the list"), "{again:?}");
+        let confirmed = [("confirmed", "yes"), ("counted", between(&again, "name=\"counted\" value=\"", '"'))];
         assert_eq!(browser.submit("/ui/selection", &[&all[..], &confirmed].concat()).await.status, 303);
         assert_eq!([count(&browser, "tag=done").await, count(&browser, "tag=xmas").await], ["79 links", "81 links"]);
     })

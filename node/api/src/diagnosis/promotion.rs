@@ -12,14 +12,15 @@ impl Advice {
     /// Completes the advice for a missing primary with what is known of the replicas.
     pub(super) fn weigh_promotion(&mut self, database: &Database) {
         let others = || database.replicas.iter().filter(|server| !server.was_primary);
-        // A node that has never had a primary doesn't know which of the silent servers it is.
-        let unknown_primary = usize::from(others().count() == database.replicas.len());
-        let misses_replica = others().filter(|server| !server.is_reachable).count() > unknown_primary;
+        // A node that has never had a primary doesn't know which of the silent servers it is, how far it got, or whether
+        // its commits waited for a replica.
+        let knows_primary = others().count() < database.replicas.len();
+        let misses_replica = others().filter(|server| !server.is_reachable).count() > usize::from(!knows_primary);
         let best = others().filter_map(|server| Some((server.missing_bytes?, short_name(&server.server)))).min();
         let if_lost = match best {
-            _ if database.is_synchronous && misses_replica => {
+            _ if misses_replica && (database.is_synchronous || !knows_primary) => {
                 "Don’t promote a replica yet: one that doesn’t answer may be the only one with the latest confirmed \
-                 links. Bring that back first."
+                 links. Bring that back first, unless it wasn’t a synchronous replica."
                     .to_owned()
             }
             Some((_, name)) => format!(
@@ -29,13 +30,16 @@ impl Advice {
             None => "If it is lost, keep it stopped and promote a replica, or restore a backup.".to_owned(),
         };
         self.action = format!("{} {if_lost}", self.action);
-        self.detail.extend(others().filter_map(distance).map(|distance| format!("; {distance}")));
+        self.detail
+            .extend(others().filter_map(|it| distance(it, knows_primary)).map(|distance| format!("; {distance}")));
     }
 }
 
-fn distance(replica: &Replica) -> Option<String> {
+fn distance(replica: &Replica, knows_primary: bool) -> Option<String> {
     let name = short_name(&replica.server);
     Some(match replica.missing_bytes? {
+        0 if !knows_primary => format!("{name} is furthest, but how far the primary got is unknown"),
+        bytes if !knows_primary => format!("{name} is {} bytes behind the furthest replica", number(bytes)),
         0 => format!("{name} has reached the primary’s last known position"),
         bytes => format!("{name} is {} bytes behind the primary’s last known position", number(bytes)),
     })

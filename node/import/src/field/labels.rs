@@ -8,7 +8,8 @@ use super::{Field, plain};
 /// "Campaign" doesn't say which parameter it means.
 pub(crate) static HEADINGS: LazyLock<Vec<(Field, String)>> = LazyLock::new(|| {
     let clear = Field::all().filter(|field| !matches!(field, Field::Alias | Field::Utm | Field::Ignore));
-    clear.map(|field| (field, plain(field.label()))).collect()
+    let elsewhere = [(Field::ExpiredUrl, "Afterwards"), (Field::FormerCodes, "Add other names")];
+    clear.map(|field| (field, field.label())).chain(elsewhere).map(|(field, label)| (field, plain(label))).collect()
 });
 
 impl Field {

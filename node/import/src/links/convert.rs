@@ -14,7 +14,7 @@ use super::draft::{Draft, unknown};
 use super::names::NameReader;
 use super::notes::Note;
 use super::options::Options;
-use super::row::{Origin, Row, content_of};
+use super::row::{Origin, Row};
 use super::update::{clearable, fields_of_cells, keep_target, keep_unedited_cells, mark_as_update};
 use crate::field::{Field, plain};
 use crate::plan::UNCALCULATED;
@@ -114,8 +114,7 @@ impl Converter {
         let size = size + siblings.iter().map(|link| size + link.to_string().len()).sum::<usize>();
         draft.notes.sort_unstable();
         draft.notes.dedup();
-        let content = self.options.recognises_rows.then(|| content_of(cells));
-        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed, content };
+        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed };
         let mut row = Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) };
         if self.keeps_targets(mapping) {
             keep_target(&mut row);

@@ -49,8 +49,6 @@ pub struct Options {
     pub max_unpacked: Option<u64>,
     /// Whether a preview refuses names that the input has twice. This takes memory for each name.
     pub finds_duplicates: bool,
-    /// Whether rows keep their cells for `Row::content`.
-    pub recognises_rows: bool,
     /// The short domains to which links can go.
     pub domains: Domains,
     /// The time of the import. Without it, all dates count as future ones.

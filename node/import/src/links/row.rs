@@ -1,7 +1,8 @@
 //! A row of an input with the requests for its links.
 
-use std::borrow::Cow;
 use std::sync::Arc;
+
+use serde_json::Value;
 
 use super::domains::{Domains, Route};
 use super::notes::Note;
@@ -52,27 +53,6 @@ pub(super) struct Origin {
     pub(super) url: Option<String>,
     /// The host and the path of each short URL in the row.
     pub(super) printed: Vec<(String, String)>,
-    pub(super) content: Option<String>,
-}
-
-/// A row's cells as one text that depends on no setting of the import. A date becomes its sorted numbers, because a
-/// spreadsheet that saves a corrected file writes all dates in its own format.
-pub(super) fn content_of(cells: &[Cow<'_, str>]) -> String {
-    let without_format = |cell: &str| {
-        let numbers: Option<Vec<u32>> = cell.split(['-', '/', '.', ':', ' ']).map(|part| part.parse().ok()).collect();
-        let Some(mut numbers) = numbers.filter(|numbers| numbers.len() >= 3) else { return cell.to_owned() };
-        numbers.iter_mut().filter(|year| (2000..2100).contains(*year)).for_each(|year| *year -= 2000);
-        numbers.retain(|number| *number > 0);
-        numbers.sort_unstable();
-        format!("{numbers:?}")
-    };
-    cells
-        .iter()
-        .map(|cell| cell.trim())
-        .filter(|cell| !cell.is_empty())
-        .map(without_format)
-        .collect::<Vec<_>>()
-        .join("\0")
 }
 
 impl Row {
@@ -115,10 +95,13 @@ impl Row {
         self.pointer = self.pointer.take().or(request);
     }
 
-    /// What recognises the row in another file, with `Options::recognises_rows`.
+    /// What recognises the row in another file: the fields of its link, whatever the order and format of the columns.
     pub fn content(&self) -> String {
-        let cells = self.origin.as_ref().and_then(|origin| origin.content.clone());
-        cells.or_else(|| self.requests().next().map(Record::to_string)).unwrap_or_default()
+        let Some(link) = self.requests().next() else { return String::new() };
+        let fields = link.names().filter(|name| *name != "mode").filter_map(|name| Some((name, link.get(name)?)));
+        let mut fields: Value = fields.map(|(name, value)| (name, value.clone())).collect();
+        fields.sort_all_objects();
+        fields.to_string()
     }
 
     /// Whether the row's link has a visit limit or a password, as a voucher does.

@@ -85,8 +85,8 @@ fn value(field: LinkField, content: &LinkContent) -> String {
     fn text(value: Option<impl ToString>) -> String {
         value.map_or_else(String::new, |value| value.to_string())
     }
-    // Spreadsheets drop the milliseconds of a date that they have recognised.
-    let seconds = |time: Option<UnixMs>| text(time.map(|time| time.get() / 1000));
+    // Spreadsheets drop the seconds of a date that they have recognised.
+    let minutes = |time: Option<UnixMs>| text(time.map(|time| time.get() / 60_000));
     let (options, [social_title, social_description, social_image]) =
         (&content.options, content.options.social.texts());
     match field {
@@ -94,8 +94,8 @@ fn value(field: LinkField, content: &LinkContent) -> String {
         LinkField::Title => text(content.title.as_ref()),
         LinkField::Notes => text(content.notes.as_ref()),
         LinkField::Tags => content.tags.iter().collect::<Vec<_>>().join(","),
-        LinkField::ValidFrom => seconds(options.valid_from),
-        LinkField::ExpiresAt => seconds(content.expires_at),
+        LinkField::ValidFrom => minutes(options.valid_from),
+        LinkField::ExpiresAt => minutes(content.expires_at),
         LinkField::ExpiredUrl => text(options.expired_url.as_ref().map(|url| safe_url(url.as_str()))),
         LinkField::MaxVisits => text(content.limit.map(|limit| limit.max)),
         LinkField::Password => text(options.password_hash.as_ref().map(|_| true)),
@@ -153,7 +153,7 @@ mod tests {
     fn the_hashes_stay_the_same_and_cover_every_field() {
         let (full, blank) = (LinkContent::example(), LinkContent::blank());
         let saved = SavedCells::new(None, "sale", &full);
-        let hashes = "s_1f7101fe_d55a45d4_14260c26_1eb7c54d_971f6f8a_5feceb66_a70d72e3_16624ee5_ef2d127d_b5bea41b_\
+        let hashes = "s_1f7101fe_d55a45d4_14260c26_1eb7c54d_971f6f8a_5feceb66_e18b9cdd_16624ee5_ef2d127d_b5bea41b_\
                       ee6925b3_b5bea41b_b5bea41b_fbca322f_48a1706e_3f2500b8_90ec7192_d7a36507";
         assert_eq!(saved.to_string(), hashes);
         assert_eq!(saved.to_string().parse::<SavedCells>().unwrap(), saved);

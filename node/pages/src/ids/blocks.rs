@@ -223,14 +223,15 @@ impl Lane {
         let (live, orphans): (Vec<&Piece>, Vec<_>) =
             pieces.iter().filter(|piece| piece.mark == Mark::Live).partition(|piece| Some(piece.holder) == latest);
         let range = |piece: &Piece| format!("{}–{}", piece.first, piece.last);
-        // A node that has restarted or crashed no longer has its live blocks, and only the node itself knows that.
-        let verb = if is_own { "holds" } else { "has received" };
+        // A node that has restarted or crashed no longer has its live blocks, and only the node itself knows that. Of
+        // several blocks, it may have used up all but the last.
         let mut holds = match &live[..] {
             [] => String::new(),
             _ if is_own && !own.has_ids => "has none of these IDs left".to_owned(),
-            [only] => format!("{verb} {}", range(only)),
-            [one, other] => format!("{verb} {} and {}", range(one), range(other)),
-            [earlier @ .., last] => format!("{verb} {} and {} earlier blocks", range(last), earlier.len()),
+            [only] if is_own => format!("holds {}", range(only)),
+            [only] => format!("has received {}", range(only)),
+            [one, other] => format!("has received {} and {}", range(one), range(other)),
+            [earlier @ .., last] => format!("has received {} and {} earlier blocks", range(last), earlier.len()),
         };
         if !orphans.is_empty() {
             holds += " (its earlier live blocks are from before a restart)";

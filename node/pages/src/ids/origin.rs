@@ -59,7 +59,7 @@ impl Origin {
                 Self::saying(UNKNOWN, "It was granted or skipped. Stint keeps no record of ordered IDs.")
             }
             Trace::Forgotten { .. } => {
-                Self::saying(UNKNOWN, "It was skipped, or its block is too old to be on record.")
+                Self::saying(UNKNOWN, "It was skipped, or the record of its block is too old or was lost in a restore.")
             }
             Trace::Snowflake(snowflake) => Self::snowflake(snowflake, now_ms),
         };

@@ -55,7 +55,7 @@ impl Row {
             Some(lasts) if lasts >= CENTURY => "Centuries".to_owned(),
             Some(lasts) => span(lasts),
         };
-        let rate = supply.per_day.map(|per_day| match per_day / 24 {
+        let rate = supply.per_day.filter(|_| !supply.is_retired).map(|per_day| match per_day / 24 {
             0 => format!("{per_day} a day"),
             per_hour => format!("{} an hour", rounded(per_hour)),
         });

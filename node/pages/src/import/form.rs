@@ -173,7 +173,6 @@ impl Choices {
             sheet: given(&self.sheet),
             max_unpacked: Some(MAX_UNPACKED),
             finds_duplicates: true,
-            recognises_rows: true,
             domains,
             ..Options::default()
         })

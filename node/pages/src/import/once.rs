@@ -1,6 +1,6 @@
 //! Creates each row's link only once within 24 hours, also if the row comes again in a corrected file.
 //!
-//! All imports of a team share one idempotency key, and a row's number under that key is a hash of its content, its domain
+//! All imports of a team share one idempotency key, and a row's number under that key is a hash of its link's fields
 //! and its place among equal rows. For a row with a visit limit or a password, the hash includes the file: a second batch
 //! of vouchers has the same rows as the first, but must get none of its links.
 
@@ -23,8 +23,7 @@ pub(super) fn numbers(rows: &[Row], file_hash: &str) -> Vec<usize> {
     let mut equal_rows = HashMap::new();
     let number = |row: &Row| {
         let file = if row.is_personal() { file_hash } else { "" };
-        let domain = row.requests().next().and_then(|link| link.get("domain")?.as_str()).unwrap_or_default();
-        let content = derive(0, &format!("{file}\0{domain}\0{}", row.content()));
+        let content = derive(0, &format!("{file}\0{}", row.content()));
         let place = equal_rows.entry(content).and_modify(|place| *place += 1).or_insert(0_usize);
         derive(content, &place.to_string())
     };

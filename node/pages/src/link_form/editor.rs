@@ -111,7 +111,7 @@ impl Editor {
         if self.is_protected() {
             "Once the link has expired or is used up. This address needs no password, unlike the other targets."
         } else {
-            "Once the link has expired or is used up. If this is empty, a page says so."
+            "Once the link has expired or is used up. This address never needs a password. If it is empty, a page says so."
         }
     }
 

@@ -48,6 +48,9 @@ pub(super) struct ActionForm {
     all: Option<String>,
     /// The codes of the links that the confirmation page has counted, separated by spaces. Others are left alone.
     counted: Option<String>,
+    /// Whether some of the counted links have left the list since, so that the page must ask again.
+    #[serde(skip)]
+    has_shrunk: bool,
     /// If set, only links that were deleted at or after this time are restored. In Unix milliseconds.
     deleted_since: Option<i64>,
     /// The name of the team that gets the links.
@@ -107,6 +110,12 @@ pub(super) async fn act(
     }
     let ticked: HashSet<String> = form.code.iter().cloned().collect();
     let last_deletion = if form.all.is_some() { form.select_all(&api, &session).await? } else { None };
+    form.has_shrunk =
+        form.deleted_since.is_none() && form.counted.as_ref().is_some_and(|it| it.split(' ').count() > form.code.len());
+    if form.code.is_empty() && form.has_shrunk {
+        let detail = "nothing was changed now, because none of the counted links is in this list any more";
+        return Err(Problem::new(ProblemKind::LinkChanged, detail));
+    }
     if form.code.is_empty() {
         return Ok(Redirect::to(&form.back(&api)).into_response());
     }
@@ -144,7 +153,9 @@ impl ActionForm {
         // Enter on a tick box presses "Add tag", even if no tag was typed.
         let lacks_tag = matches!(self.action, Action::Tag | Action::Untag) && split_tags(&self.tag).is_empty();
         let is_confirmed = self.confirmed.is_some() && (self.all.is_none() || self.counted.is_some());
-        lacks_tag || (!is_confirmed && (is_risky || self.code.iter().any(|code| !ticked.contains(code))))
+        lacks_tag
+            || self.has_shrunk
+            || (!is_confirmed && (is_risky || self.code.iter().any(|code| !ticked.contains(code))))
     }
 
     /// The action's form value, button label and past participle.

@@ -179,7 +179,11 @@ async fn end(
 }
 
 fn revoked(admin_keys: usize) -> Option<String> {
-    (admin_keys > 0).then(|| format!("Their API keys with the scope “admin” are revoked: {admin_keys}."))
+    match admin_keys {
+        0 => None,
+        1 => Some("Their API key with the scope “admin” is revoked.".to_owned()),
+        _ => Some(format!("Their {admin_keys} API keys with the scope “admin” are revoked.")),
+    }
 }
 
 async fn reset(api: &Api, session: &Session, by: &Permit<ManageTeam>, member: Member) -> Result<Response, PeopleError> {

@@ -40,8 +40,18 @@ macro_rules! count {
 
 /// Waits for the lock up to `$3` ms. The statement sets this limit itself, which saves a transaction's round trips.
 /// Postgres evaluates the subquery before it reads a row, and the setting lasts until the statement's commit.
-const COUNT: &str =
-    count!("AND (SELECT set_config('lock_timeout', $3, true)) IS NOT NULL", "", "SELECT key, granted FROM held");
+///
+/// After each update of a row, those who wait for it race for the new version, so one node could lose every time. The
+/// advisory lock lines them up in order. The comment tells `standbys` that this statement's age says nothing about its
+/// commit.
+const COUNT: &str = concat!(
+    "/* stint queues */",
+    count!(
+        "AND (SELECT pg_advisory_xact_lock(($1::bigint[])[1])::text FROM set_config('lock_timeout', $3, true)) IS NOT NULL",
+        "",
+        "SELECT key, granted FROM held"
+    )
+);
 /// Skips the links that are locked. Their `granted` is null.
 const COUNT_UNLOCKED: &str = count!(
     "",

@@ -72,6 +72,8 @@ async fn select_all_leaves_links_that_a_colleague_has_tagged_since() {
         admin.patch(&format!("/api/v1/links/{name}"), &json!({ "tags": [tag] })).await;
     }
     browser.press("Delete").await;
+    browser.sees("Delete 4 links?").await;
+    browser.press("Delete").await;
     browser.sees("restore it there").await;
     for n in 0..8 {
         assert_eq!(admin.get(&format!("/link-{n}")).await.status, if n < 4 { 410 } else { 302 }, "{n}");

@@ -33,6 +33,11 @@ async fn the_doctor_advises_to_wait_only_while_a_synchronous_replica_is_down() {
     complete.crash();
     primary.crash();
     diagnoses(node, "Don’t promote a replica yet").await;
+    let newcomer = fleet.doctor(&["--ids", "postgres"], &[]).await.to_string();
+    assert!(
+        newcomer.contains("Don’t promote") && newcomer.contains("how far the primary got is unknown"),
+        "{newcomer}"
+    );
     complete.launch();
     let advice = diagnoses(node, &format!("{} has received the most", complete.port())).await;
     assert!(advice.contains(&format!("{} is ", behind.port())) && advice.contains("bytes behind"), "{advice}");

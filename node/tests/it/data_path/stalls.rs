@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::replicas::until_replicas_answer;
 use super::site::{Server, Site};
-use crate::support::fleet::{Fleet, reports};
+use crate::support::fleet::{Fleet, FleetOptions, reports};
 use crate::support::{eventually, in_parallel};
 
 /// Just below the time after which a node gives up on a statement.
@@ -110,6 +110,26 @@ async fn all_visitors_of_a_busy_link_get_their_turn_while_commits_are_slow() {
     let clients: Vec<_> = (0..8).map(|node| fleet.client(node)).collect();
     let statuses = in_parallel(80, 0..320, async |n| clients[n % 8].get("/busy-link").await.status.as_u16()).await;
     assert_eq!([302, 410].map(|status| statuses.iter().filter(|it| **it == status).count()), [300, 20], "{statuses:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_visit_that_has_queued_for_its_link_does_not_make_a_slow_standby_look_dead() {
+    let fleet = Fleet::start(FleetOptions { source: "postgres", replicas: 1, nodes: 1, synchronous: true }).await;
+    let client = fleet.client(0);
+    client.create(&json!({ "url": "https://example.com/", "alias": "busy-link", "max_visits": 9 })).await;
+    for (server, setting) in
+        [(&fleet.replicas[0], "recovery_min_apply_delay = '2s'"), (&fleet.primary, "synchronous_commit = remote_apply")]
+    {
+        server.execute(&format!("ALTER SYSTEM SET {setting}"));
+        server.execute("SELECT pg_reload_conf()");
+    }
+    let mut lock = PgConnection::connect(&fleet.primary.url("stint")).await.unwrap();
+    sqlx::raw_sql("BEGIN; SELECT FROM links FOR UPDATE").execute(&mut lock).await.unwrap();
+    let (visit, ()) = tokio::join!(client.get("/busy-link"), async {
+        sqlx::raw_sql("SELECT pg_sleep(3); ROLLBACK").execute(&mut lock).await.unwrap();
+    });
+    let log = fleet.allocators.log("serve-1");
+    assert!(visit.status == 302 && !log.contains("refusing all changes"), "{visit:?} {log}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

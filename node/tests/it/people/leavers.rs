@@ -126,7 +126,7 @@ async fn a_key_shows_its_maker_and_an_admin_key_ends_with_them() {
     says(
         &team.submit_and_follow(&page, &[("do", "remove-everywhere")]).await,
         200,
-        "are revoked: 1. Not ended: 1 API key.",
+        "is revoked. Not ended: 1 API key.",
     );
     assert!(works(&node.client(), &kept).await && !works(&node.client(), &admin).await);
 }

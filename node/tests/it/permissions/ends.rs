@@ -83,6 +83,6 @@ async fn a_demotion_revokes_the_admin_keys_that_the_page_has_named() {
     admin.submit(&page, &[("do", "role"), ("role", "operator")]).await;
     assert!(works(&node.client(), &master).await);
     let done = admin.submit_and_follow(&page, &[("do", "role"), ("role", "editor")]).await;
-    assert!(done.text().contains("are revoked: 1."), "{done:?}");
+    assert!(done.text().contains("Their API key with the scope “admin” is revoked."), "{done:?}");
     assert_eq!([works(&node.client(), &master).await, works(&node.client(), &reader).await], [false, true]);
 }

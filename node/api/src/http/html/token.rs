@@ -52,7 +52,7 @@ impl Token {
         let (then, now) = (&team.name, &session.identity.team_name);
         let detail = format!(
             "nothing was done, because you opened this form in the team “{then}”, and have since switched to “{now}”; \
-             switch back in another tab, and then reload this page"
+             switch back in another tab, and then reload this page to send the form again"
         );
         Err(Problem::new(ProblemKind::ForeignForm, detail))
     }

@@ -7,10 +7,13 @@ use crate::postgres::connection::code;
 
 /// Finds commits of any node that wait for a synchronous standby. Postgres has no time limit for this wait, and doesn't
 /// notice if their clients disconnect. An ordinary role sees the names of the replicas, but not their `sync_state`.
+///
+/// Postgres doesn't say when a wait began. So statements that queue for a row on purpose are left out: they can be
+/// seconds old when their commit begins, and all nodes would refuse changes although the standby answers.
 const STANDBYS: &str = "/* stint check */
 SELECT EXISTS (SELECT FROM pg_stat_activity
                WHERE wait_event = 'SyncRep' AND usename = session_user AND datname = current_database()
-                 AND query_start < clock_timestamp() - interval '3 seconds'),
+                 AND query_start < clock_timestamp() - interval '3 seconds' AND query NOT LIKE '/* stint queues */%'),
        CASE WHEN current_setting('synchronous_commit') <> 'local' THEN current_setting('synchronous_standby_names') END,
        (SELECT string_agg(application_name, chr(10)) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup')";
 
