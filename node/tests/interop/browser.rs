@@ -433,5 +433,5 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
         browser.open(path).await;
         inspect(path).await;
     }
-    assert_eq!(browser.end(&[&errors[..], &["/ui/new", "/ui/people/1"]].concat()).await, [""; 0]);
+    assert_eq!(browser.end(&[&errors[..], &["/ui/shorten", "/ui/people/1"]].concat()).await, [""; 0]);
 }
