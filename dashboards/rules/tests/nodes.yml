@@ -252,8 +252,8 @@ tests:
       - {series: 'process_start_time_seconds{job="stint-shortener",instance="s2"}', values: '1x4 _ 80x19 _ 390x100'}
       - {series: 'process_start_time_seconds{job="postgres",instance="p"}', values: '0+15x100'}
     promql_expr_test:
-      - expr: &restarting count by (instance) (ALERTS{alertname="StintNodeRestarting",alertstate="firing"})
+      - expr: &restarting count by (alertname, severity, instance) (ALERTS{alertname="StintNodeRestarting",alertstate="firing"})
         eval_time: 10m
         exp_samples:
-          - {labels: '{instance="s1"}', value: 1}
+          - {labels: '{alertname="StintNodeRestarting",severity="ticket",instance="s1"}', value: 1}
       - {expr: *restarting, eval_time: 20m, exp_samples: []}
