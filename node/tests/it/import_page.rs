@@ -281,12 +281,18 @@ async fn a_corrected_file_adds_only_its_new_rows_and_those_whose_links_were_dele
 
     let moved = person.submit(&[("file", "expires_at,title,url\n2040-01-31,C,https://example.com/c\n")]).await;
     says(&person.confirm(&moved, &[]).await, 200, "No new links");
+    for (row, said) in
+        [(r#""a,b",2040-03-24 14:30"#, "Imported 1 link"), (r#""b,a",2040-03-24T15:30:00+01:00"#, "No new links")]
+    {
+        let file = format!("url,title,tags,expires_at\nhttps://example.com/e,E,{row}\n");
+        says(&person.confirm(&person.submit(&[("file", &file)]).await, &[]).await, 200, said);
+    }
     for day in ["2039-03-04", "2039-04-03"] {
         says(&import(&format!("https://example.com/d,D,{day},\n")).await.0, 200, "Imported 1 link");
     }
 
     let voucher = "https://example.com/gift,Voucher,,1\n";
-    for (rows, links) in [(2, 9), (2, 9), (3, 12)] {
+    for (rows, links) in [(2, 10), (2, 10), (3, 13)] {
         says(&import(&voucher.repeat(rows)).await.1, 200, "get new links from every other file");
         assert_eq!(person.links().await, links);
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::Value;
+use stint_model::domain::timestamp::UnixMs;
 
 use super::domains::{Domains, Route};
 use super::notes::Note;
@@ -98,8 +99,14 @@ impl Row {
     /// What recognises the row in another file: the fields of its link, whatever the order and format of the columns.
     pub fn content(&self) -> String {
         let Some(link) = self.requests().next() else { return String::new() };
-        let fields = link.names().filter(|name| *name != "mode").filter_map(|name| Some((name, link.get(name)?)));
-        let mut fields: Value = fields.map(|(name, value)| (name, value.clone())).collect();
+        let value = |name: &str| match (name, link.get(name)) {
+            ("expires_at" | "valid_from", _) => link.time(name).map(UnixMs::get).into(),
+            ("tags", Some(Value::Array(tags))) => {
+                tags.iter().filter_map(Value::as_str).map(|tag| (tag, true)).collect()
+            }
+            (_, value) => value.cloned().unwrap_or_default(),
+        };
+        let mut fields: Value = link.names().filter(|name| *name != "mode").map(|name| (name, value(name))).collect();
         fields.sort_all_objects();
         fields.to_string()
     }
