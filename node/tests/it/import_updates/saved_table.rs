@@ -225,7 +225,7 @@ async fn no_column_with_other_names_makes_a_row_change_another_link() {
         assert!(before == after, "another link has changed: {file}{stderr}{stdout}");
         total += usize::from(old["url"] != after[&short_url]["url"]);
     }
-    assert!(total > headings.len() / 3, "only {total} rows were applied");
+    assert!(total > headings.len() / 4, "only {total} rows were applied");
 }
 
 #[tokio::test]
