@@ -30,6 +30,7 @@ pub(crate) const INTERRUPTED: &str = "the run was interrupted";
 
 /// The verdict on one run or several.
 #[derive(Clone, Debug, Default, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each says something else about the run")]
 pub struct Summary {
     /// The scenario.
     pub scenario: &'static str,
