@@ -167,7 +167,7 @@ fn notes(of: &Selection, report: &Report) -> Vec<String> {
     let has_other_reason = of.is_tagged_at_click() || report.period.values.is_cut(Kind::UtmCampaign);
     let of_hand_over = (of_links > report.period.total.people && !has_other_reason).then(|| {
         "The top links have more clicks than the total. A link that is handed over from another team brings its clicks \
-         along, in “All” even those from before its first day, but they stay in that team’s total."
+         along, but they stay in that team’s total. In the period “All”, such clicks can be older than the dates shown."
             .to_owned()
     });
     report.top.is_partial.then_some(of_top).into_iter().chain(of_hand_over).collect()

@@ -190,7 +190,9 @@ impl ManageLinks {
         changed.extend(added.first().map(|_| LinkField::OtherNames));
         if let Some(details) = &mut details {
             let former = &link.naming.former_codes[..];
-            details.warning = new.warning_on_expiry().filter(|_| changed.contains(&LinkField::ExpiresAt));
+            if changed.contains(&LinkField::ExpiresAt) {
+                details.warning = new.warning_on_expiry();
+            }
             details.changes = FieldChange::between(old.unwrap_or(LinkContent::blank()), &new);
             details.changes.extend(FieldChange::new("other_names", json!(former), json!([former, added].concat())));
         }

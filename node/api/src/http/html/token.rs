@@ -49,10 +49,11 @@ impl Token {
     pub fn check(&self, session: &Session) -> Result<(), Problem> {
         self.check_session(session)?;
         let Some(team) = self.other_team(session) else { return Ok(()) };
-        let (then, now) = (&team.name, &session.identity.team_name);
+        let opened_in = &team.name;
+        let current = &session.identity.team_name;
         let detail = format!(
-            "nothing was done, because you opened this form in the team “{then}”, and have since switched to “{now}”; \
-             switch back in another tab, and then reload this page to send the form again"
+            "nothing was done, because you opened this form in the team “{opened_in}”, and have since switched to \
+             “{current}”; switch back in another tab, and then reload this page to send the form again"
         );
         Err(Problem::new(ProblemKind::ForeignForm, detail))
     }

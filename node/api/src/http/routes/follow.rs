@@ -186,7 +186,10 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
         NameSet::default()
     };
     let link = api.resolve.in_memory(names, newest, uri.path().strip_prefix('/')?)?;
-    let screened = Screened::new(headers, None).ok().filter(|_| !previews_scan(uri))?;
+    if previews_scan(uri) {
+        return None;
+    }
+    let screened = Screened::new(headers, None).ok()?;
     let now = UnixMs::from_clock(api.clock.unix_ms());
     let Decision::Redirect(to) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
         return None;

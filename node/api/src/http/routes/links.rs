@@ -153,7 +153,9 @@ pub(crate) async fn update_link(
     let updated = api.links.update(&code, request, &sender).await.map_err(|error| refused(error, sender.caller))?;
     let mut link = LinkResponse::new(&api, &updated);
     link.visits = link.visits.filter(|_| sender.caller.scopes.allow(Scope::LinksRead));
-    link.warning = updated.content_or_blank().warning_on_expiry().filter(|_| moves_expiry);
+    if moves_expiry {
+        link.warning = updated.content_or_blank().warning_on_expiry();
+    }
     Ok((etag(&updated), Json(link)).into_response())
 }
 

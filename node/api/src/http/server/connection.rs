@@ -117,7 +117,8 @@ impl Connections {
                 if self.tls.is_some() {
                     https::mark_request(request.headers_mut());
                 }
-                let (is_change, handler) = (must_finish(&request), self.routes.answer(request, peer));
+                let is_change = must_finish(&request);
+                let handler = self.routes.answer(request, peer);
                 Either::Right(if is_change { change.begin(handler) } else { handler }.map(uncached_by_default))
             };
             response.map(|response| Ok::<_, Infallible>(self.finish(response)))
