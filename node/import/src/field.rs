@@ -33,8 +33,12 @@ pub enum Field {
     Clicks,
     /// When the link begins to work.
     ValidFrom,
+    /// The time of day for the date in `ValidFrom`.
+    ValidTime,
     /// When the link expires.
     ExpiresAt,
+    /// The time of day for the date in `ExpiresAt`.
+    ExpiresTime,
     /// Where visitors go once the link has expired or is used up.
     ExpiredUrl,
     /// How often the link may be followed.
@@ -86,7 +90,7 @@ pub enum Field {
 #[error("use one of {}", Field::all().map(|field| field.to_string()).collect::<Vec<_>>().join(", "))]
 pub struct UnknownField;
 
-const FIELDS: [(Field, &str); 36] = [
+const FIELDS: [(Field, &str); 38] = [
     (Field::Url, "url"),
     (Field::Alias, "alias"),
     (Field::ShortUrl, "short_url"),
@@ -100,7 +104,9 @@ const FIELDS: [(Field, &str); 36] = [
     (Field::CreatedAt, "created_at"),
     (Field::Clicks, "clicks"),
     (Field::ValidFrom, "valid_from"),
+    (Field::ValidTime, "valid_time"),
     (Field::ExpiresAt, "expires_at"),
+    (Field::ExpiresTime, "expires_time"),
     (Field::ExpiredUrl, "expired_url"),
     (Field::MaxVisits, "max_visits"),
     (Field::Visits, "visits"),
@@ -124,6 +130,10 @@ const FIELDS: [(Field, &str); 36] = [
     (Field::SavedCells, "saved_cells"),
     (Field::Ignore, "ignore"),
 ];
+
+/// The fields of dates whose time of day can have a column of its own, each with the field of that column.
+pub(crate) const DAYS_AND_TIMES: [(Field, Field); 2] =
+    [(Field::ValidFrom, Field::ValidTime), (Field::ExpiresAt, Field::ExpiresTime)];
 
 /// Each field with two lists of [`plain`] headings. Every column in the first list gets the field. If there is none,
 /// the earliest match in the second list gets it. So `url` is the target, unless there is also a `long_url`.

@@ -4,13 +4,23 @@ use std::sync::LazyLock;
 
 use super::{Field, plain};
 
-/// The [`plain`] labels that are headings too. People's tables have other things under "Name", so that is asked about.
-/// "Campaign" doesn't say which parameter it means.
+/// The [`plain`] labels that are headings by themselves. People's tables have other things under "Name", so that is
+/// asked about. A time of day counts only beside its date, and the campaign has a label for each of its parts.
 pub(crate) static HEADINGS: LazyLock<Vec<(Field, String)>> = LazyLock::new(|| {
-    let clear = Field::all().filter(|field| !matches!(field, Field::Alias | Field::Utm | Field::Ignore));
+    let unclear = [Field::Alias, Field::ValidTime, Field::ExpiresTime, Field::Utm, Field::Ignore];
+    let clear = Field::all().filter(|field| !unclear.contains(field));
     let elsewhere = [(Field::ExpiredUrl, "Afterwards"), (Field::FormerCodes, "Add other names")];
     clear.map(|field| (field, field.label())).chain(elsewhere).map(|(field, label)| (field, plain(label))).collect()
 });
+
+/// The [`plain`] labels of the campaign's parts, each with the heading of the same parameter.
+pub(crate) const CAMPAIGN: [(&str, &str); 5] = [
+    ("campaignname", "utmcampaign"),
+    ("source", "utmsource"),
+    ("medium", "utmmedium"),
+    ("term", "utmterm"),
+    ("content", "utmcontent"),
+];
 
 impl Field {
     pub(super) fn labelled(heading: &str) -> Option<Self> {
@@ -32,7 +42,9 @@ impl Field {
             Self::CreatedAt => "Creation date",
             Self::Clicks => "Clicks",
             Self::ValidFrom => "Works from",
+            Self::ValidTime => "Start time",
             Self::ExpiresAt => "Works until",
+            Self::ExpiresTime => "End time",
             Self::ExpiredUrl => "Afterwards, send visitors to",
             Self::MaxVisits => "Visit limit",
             Self::Visits => "Visits used",

@@ -155,7 +155,8 @@ fn text_of(value: &DataRef<'_>) -> String {
         // The last day that Excel has is 31 December 9999.
         DataRef::DateTime(time) if !(0.0..2_958_466.0).contains(&time.as_f64()) => "#NUM!".to_owned(),
         DataRef::DateTime(time) => match time.to_ymd_hms_milli() {
-            // A workbook stores a date alone as its midnight.
+            // A workbook stores a time alone as a fraction of day 0, and a date alone as its midnight.
+            (.., hour, minute, second, _) if time.as_f64() < 1.0 => format!("{hour:02}:{minute:02}:{second:02}"),
             (year, month, day, 0, 0, 0, 0) => format!("{year:04}-{month:02}-{day:02}"),
             (year, month, day, hour, minute, second, milli) => {
                 format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{milli:03}")

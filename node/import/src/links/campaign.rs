@@ -7,6 +7,7 @@ use stint_model::domain::target_url::{around_query, takes_campaign};
 
 use super::notes::Note;
 use crate::address::decode;
+use crate::field::plain;
 use crate::plan::headings::words;
 
 /// The characters to percent-encode in a UTM value. Braces stay, because ad platforms fill in `{placeholders}`.
@@ -14,6 +15,9 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'{').remove(b'}').remove(b'
 
 /// The parameter of a column: `utm_source` for `UTM Source`, and also for `Source`.
 pub(super) fn parameter(heading: &str) -> String {
+    if plain(heading) == "campaignname" {
+        return "utm_campaign".to_owned();
+    }
     let words = words(heading).join("_");
     format!("utm_{}", utf8_percent_encode(words.trim_start_matches("utm").trim_start_matches('_'), ENCODED))
 }

@@ -16,7 +16,7 @@ use super::notes::Note;
 use super::options::Options;
 use super::row::{Origin, Row};
 use super::update::{clearable, fields_of_cells, keep_target, keep_unedited_cells, mark_as_update};
-use crate::field::{Field, plain};
+use crate::field::{DAYS_AND_TIMES, Field, plain};
 use crate::plan::UNCALCULATED;
 use crate::plan::cells::{Unclear, count, flag, is_any, is_formula_error, is_placeholder};
 use crate::plan::columns::{Column, Mapping};
@@ -149,9 +149,9 @@ impl Converter {
             }
             let is_quoted = mapping.may_be_saved_table && mapping.product.is_none() && column.field.is_text();
             let cell = if is_quoted { Cow::Owned(unquote(cell)) } else { Cow::Borrowed(&**cell) };
-            refusals.extend(
-                self.cell(draft, column, &cell, mapping.product).err().map(|refusal| refusal.in_column(&column.name)),
-            );
+            let read = with_time_of_day(cell, column.field, mapping, cells)
+                .and_then(|cell| self.cell(draft, column, &cell, mapping.product));
+            refusals.extend(read.err().map(|refusal| refusal.in_column(&column.name)));
         }
         for refusal in refusals.iter().filter(|_| !draft.is_deleted) {
             self.note_unsettled(line, refusal);
@@ -385,6 +385,25 @@ fn tells_of_rule(column: &Column, cell: &str) -> bool {
 
 fn may_be_code(name: &str) -> bool {
     name.len() <= 10 && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
+/// Joins a date with its time of day, if that has a column of its own. Refuses a time whose date is missing.
+fn with_time_of_day<'a>(
+    cell: Cow<'a, str>,
+    field: Field,
+    mapping: &Mapping,
+    cells: &[Cow<'_, str>],
+) -> Result<Cow<'a, str>, Refusal> {
+    let Some((day_field, time_field)) = DAYS_AND_TIMES.into_iter().find(|(day, time)| [day, time].contains(&&field))
+    else {
+        return Ok(cell);
+    };
+    let filled = |field| Some(cells.get(mapping.find(field)?)?.trim()).filter(|cell| !is_placeholder(cell));
+    match (filled(day_field), filled(time_field)) {
+        (Some(day), Some(time)) if !is_never(day) => Ok(format!("{day} {time}").into()),
+        (None, Some(time)) => Err(Refusal::invalid(format!("{} has no date in “{}”", quote(time), day_field.label()))),
+        _ => Ok(cell),
+    }
 }
 
 fn is_drawn(mapping: &Mapping, column: usize, name: &str) -> bool {

@@ -1,8 +1,8 @@
 //! Decides what each column contains, from the names that people and other shorteners give it.
 
 use super::products::Product;
-use crate::field::labels::HEADINGS;
-use crate::field::{Field, NAMES, chosen_among, is_among, plain};
+use crate::field::labels::{CAMPAIGN, HEADINGS};
+use crate::field::{DAYS_AND_TIMES, Field, NAMES, chosen_among, is_among, plain};
 use crate::formats::header::column_names;
 use crate::formats::settings::Recognised;
 use crate::refusal::{Refusal, Remedy, quote};
@@ -65,6 +65,19 @@ impl Assignment {
         for (field, label) in HEADINGS.iter() {
             if !(field.has_one_column() && self.has(*field)) {
                 self.give(label, *field);
+            }
+        }
+        for (day, time) in DAYS_AND_TIMES {
+            if self.has(day) && !self.has(time) {
+                self.give(&plain(time.label()), time);
+            }
+        }
+        // By itself, "Source" or "Content" can mean anything, and would change every target.
+        if self.has_column("campaignname") {
+            for (label, parameter) in CAMPAIGN {
+                if !self.has_column(parameter) {
+                    self.give(label, Field::Utm);
+                }
             }
         }
     }

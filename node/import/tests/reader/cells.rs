@@ -7,6 +7,8 @@ use stint_model::domain::timestamp::UnixMs;
 
 use super::{assert_has, options, read, read_with, report, stop, workbook};
 
+const URL: &str = "https://example.net/";
+
 /// A table with a row for each cell.
 fn table(column: &str, cells: &[&str]) -> String {
     let rows: Vec<_> = cells.iter().map(|cell| format!("https://example.net/\t{cell}\n")).collect();
@@ -154,4 +156,36 @@ fn utm_columns_are_added_to_the_target_unless_it_has_them() {
     ];
     assert_eq!(urls, expected);
     assert_has(report(file), &["than a UTM column, and keeps it: line 4"]);
+}
+
+#[test]
+fn the_labels_of_a_campaign_count_beside_its_name() {
+    let target = |headings: &str, cells: &str| read(format!("Target,{headings}\n{URL},{cells}\n"))[0]["url"].take();
+    assert_eq!(
+        target("Campaign name,Source,Medium,Term,Content", "May fair,news,mail,a,b"),
+        format!("{URL}?utm_campaign=May%20fair&utm_source=news&utm_medium=mail&utm_term=a&utm_content=b")
+    );
+    assert_eq!(target("Campaign name,utm_campaign", "May fair,may"), format!("{URL}?utm_campaign=may"));
+    assert_eq!(target("Medium,Content", "Oil,A pond"), URL);
+}
+
+#[test]
+fn a_time_of_day_joins_the_date_in_another_column() {
+    let row =
+        |cells: &str| read(format!("Target,Works from,Start time,Works until,End time\n{URL},{cells}\n")).remove(0);
+    let times = |link: Value| json!([link["valid_from"], link["expires_at"]]);
+    let exact = json!(["2031-05-01T09:30:00.000Z", "2031-05-02T18:00:00.000Z"]);
+    assert_eq!(times(row("2031-05-01,9:30,2.5.2031,6:00 PM")), exact);
+    assert_eq!(times(row("2031-05-01,,2031-05-02,-")), json!(["2031-05-01T00:00:00.000Z", "2031-05-02T23:59:59.999Z"]));
+    assert_has(row(",9:30,,"), &["9:30", "has no date in “Works from”"]);
+    assert_has(row("2031-05-01 8:00,9:30,,"), &["is no date"]);
+    assert_has(stop(format!("Target,Start time\n{URL},2031-05-01 9:30\n")), &["--column 'Start time=valid_from'"]);
+
+    let texts = |cells: &[&str]| {
+        cells.iter().map(|text| ["<c t=\"inlineStr\"><is><t>", text, "</t></is></c>"].concat()).collect::<String>()
+    };
+    let dates = ["47969", "0.395833333333333", "47970", "0.75"].map(|number| format!("<c s=\"1\"><v>{number}</v></c>"));
+    let header = texts(&["Target", "Works from", "Start time", "Works until", "End time"]);
+    let sheet = format!("<row>{header}</row><row>{}{}</row>", texts(&[URL]), dates.concat());
+    assert_eq!(times(read(workbook(&[("A", &sheet)], "")).remove(0)), exact);
 }

@@ -176,7 +176,7 @@ fn without_a_column_of_names_one_that_could_have_them_is_not_dropped_unasked() {
         ("Article", "KL-10|KM-20"),
         ("Colour", "red|blue"),
         ("Post", "More at https://t.co/x1y2"),
-        ("Campaign name", "may|june"),
+        ("Campaign ID", "may|june"),
         ("Site", "a.example|b.example"),
         ("Checked", "yes|no"),
         ("Seen", "05-Nov-33|06-Nov-33"),
