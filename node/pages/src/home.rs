@@ -29,7 +29,6 @@ use stint_api::http::new_links::create;
 use stint_api::http::state::Api;
 use stint_model::domain::access::Scope;
 use stint_model::domain::permit::{ReadLinks, Whose};
-use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::random_128;
 use stint_service::create::CreatedLink;
 
@@ -165,7 +164,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &Home { several, ..home }));
     }
     let creating = async {
-        let request = home.editor.creation(UnixMs::from_clock(api.clock.unix_ms()))?.by_person(home.is_separate);
+        let request = home.editor.creation()?.by_person(home.is_separate);
         create(&api, creator.author, &submission.headers(&fields), request).await
     };
     let outcome = match creating.await {

@@ -8,7 +8,6 @@ use stint_api::http::state::Api;
 use stint_api::http::wire::links::CreateLinkRequest;
 use stint_api::http::wire::rules::MAX_RULES;
 use stint_model::domain::permit::Whose;
-use stint_model::domain::timestamp::UnixMs;
 
 use super::rules::{Row, input_of_row};
 use super::{LinkForm, given, wrong};
@@ -146,15 +145,9 @@ impl Editor {
     }
 
     /// The request for a new link.
-    pub(crate) fn creation(&self, now: UnixMs) -> Result<CreateLinkRequest, Problem> {
+    pub(crate) fn creation(&self) -> Result<CreateLinkRequest, Problem> {
         if self.needs_password() && given(&self.form.password).is_none() {
             return Err(wrong("password", "the original has a password, so enter one for its duplicate"));
-        }
-        // With an address, the API accepts an expiry that has passed. But nobody would ever reach a duplicate's target.
-        let end = self.form.end(&self.zone)?.filter(|end| self.form.expires_exact.parse().ok() == Some(*end));
-        if !self.form.address().is_empty() && end.is_some_and(|copied| copied <= now) {
-            let advice = "this time has passed; choose a later one, or empty it";
-            return Err(wrong("expires_at", advice));
         }
         self.form.creation(&self.zone)
     }

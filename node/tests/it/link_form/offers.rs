@@ -89,13 +89,16 @@ async fn a_stored_rule_stays_a_row_and_no_open_page_of_an_earlier_release_saves(
 }
 
 #[tokio::test]
-async fn a_new_link_is_refused_with_a_copied_end_that_has_passed_or_a_row_without_a_target() {
+async fn a_duplicate_keeps_a_past_end_with_its_address_and_a_row_needs_a_target() {
     let (_node, browser, shop) = Box::pin(start()).await;
     end(&shop, "2020-03-01T00:00:00Z").await;
     let duplicate = Form::open(&browser, "/ui/new?duplicate=offer").await;
-    let ended = duplicate.send(&browser, &[]).await;
-    assert!(between(&ended, "id=\"expires_at-help\"", '<').contains("This time has passed"), "{ended:?}");
-    assert_eq!(Form::on(&ended).send(&browser, &[("expires_at", "2080-03-01")]).await.status, 303);
+    assert_eq!(duplicate.send(&browser, &[("alias", "copy")]).await.status, 303);
+    let original = shop.get("/api/v1/links/offer").await.json();
+    let copy = shop.get("/api/v1/links/copy").await.json();
+    assert!(
+        ["expires_at", "expired_url"].iter().all(|field| copy[field].is_string() && copy[field] == original[field])
+    );
 
     let new = Form::open(&browser, "/ui/new").await;
     for condition in [("rule_devices", "phone"), ("rule_local_from", "2080-03-01")] {
