@@ -33,13 +33,14 @@ use stint_model::domain::access::Caller;
 use stint_model::domain::permit::WriteLinks;
 use stint_model::domain::timestamp::UnixMs;
 
-use self::form::{MAX_INPUT, Upload};
+use self::form::MAX_INPUT;
+pub(crate) use self::form::Submitted;
 use self::preview::PreviewPage;
 use self::reading::{MAX_ROWS, ReadFailure, Reading};
 use super::domain_choice::{default_host, open_hosts};
 
 pub(super) fn routes() -> Router<Arc<Api>> {
-    // `Upload::read` enforces its own limit on the body's size.
+    // `Submitted::read` enforces its own limit on the body's size.
     Router::new().route("/ui/import", get(show).post(submit).layer(DefaultBodyLimit::disable()))
 }
 
@@ -97,16 +98,21 @@ fn domains(api: &Api, caller: Caller) -> Domains {
 
 /// Shows the preview, or imports the links if the visitor has seen it.
 async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Body) -> Result<Response, Problem> {
-    let creator = creator(&mut parts, api).await?;
     let request_id = parts.extensions.get::<RequestId>().cloned().unwrap_or_default();
     let _permit = api.capacity.bulk_requests.try_take(account::party(), 1)?;
     let layout = || Layout::new(api, Some(session), Section::Links);
     let begin_again = |status, list, error| Ok(page(status, &Start { layout: layout(), list, error: Some(error) }));
-    let mut upload = match Upload::read(api, parts, body, session).await {
+    let submitted = Submitted::read(api, parts.clone(), body).await;
+    // This comes before the check of rights, because the visitor may be only a viewer in the other team.
+    if let Some(refusal) = submitted.as_ref().ok().and_then(|it| it.refusal(api, &parts, session)) {
+        return Ok(refusal);
+    }
+    let creator = creator(&mut parts, api).await?;
+    let mut upload = match submitted {
         Err(problem) if problem.kind() == ProblemKind::BodyTooLarge => {
             return begin_again(StatusCode::PAYLOAD_TOO_LARGE, String::new(), Start::too_large());
         }
-        upload => upload?,
+        submitted => submitted?.parse()?,
     };
     if let Some(error) = upload.mistake() {
         return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, error.to_owned());

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::Query;
-use stint_api::http::html::form::{CheckedForm, LARGEST_FORM, read_fields, refuse_other_sites};
+use stint_api::http::html::form::{CheckedForm, LARGEST_FORM, is_multipart, read_fields, refuse_other_sites};
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::{Note, SealedNote};
@@ -25,6 +25,7 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::Team;
 use stint_service::people::PeopleError;
 
+use super::import::Submitted;
 use super::login::continue_session;
 
 const PATH: &str = "/ui/teams";
@@ -35,7 +36,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/teams", get(show).post(create))
         .route("/ui/teams/switch", post(switch))
-        .route("/ui/teams/return", post(switch_back))
+        .route("/ui/teams/return", post(switch_back).layer(DefaultBodyLimit::disable()))
         .route("/ui/teams/{id}", get(team::show).post(team::act))
 }
 
@@ -126,7 +127,11 @@ async fn switch_back(
 ) -> Result<Response, Problem> {
     let (parts, body) = request.into_parts();
     refuse_other_sites(&api, &parts.headers)?;
-    let token = Token::read(&read_fields(&api, &parts.headers, body, LARGEST_FORM).await?)?;
+    let token = if is_multipart(&parts.headers) {
+        Submitted::read(&api, parts, body).await?.token()?
+    } else {
+        Token::read(&read_fields(&api, &parts.headers, body, LARGEST_FORM).await?)?
+    };
     token.check_session(&session)?;
     let credential = api.people.switch(&session.credential, token.team.ok_or(PeopleError::NotInTeam)?.id).await?;
     Ok((StatusCode::TEMPORARY_REDIRECT, continue_session(&api, &session, &credential, &next)).into_response())

@@ -6,6 +6,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::multipart::MultipartError;
 use axum::extract::{FromRequest as _, Multipart, Request};
 use axum::http::request::Parts;
+use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
@@ -13,13 +14,13 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{content_type, read_upload, wrong_content_type};
-use stint_api::http::html::form::{LARGEST_FORM, parse_fields};
+use stint_api::http::html::form::{LARGEST_FORM, is_multipart, parse_fields, refuse_other_session};
 use stint_api::http::html::session::Session;
 use stint_api::http::html::token::Token;
 use stint_api::http::state::Api;
 use stint_import::{DateOrder, DecimalMark, Domains, Field, Folder, Format, Options};
 use stint_model::domain::time_zone;
-use url::form_urlencoded::byte_serialize;
+use url::form_urlencoded::{Serializer, byte_serialize};
 
 /// The largest file or list, in bytes.
 pub(super) const MAX_INPUT: usize = 2 << 20;
@@ -79,17 +80,47 @@ struct Step {
     was: Vec<String>,
 }
 
-impl Upload {
-    /// Reads the multipart form, and checks its CSRF token.
-    pub(super) async fn read(api: &Arc<Api>, parts: Parts, body: Body, session: &Session) -> Result<Self, Problem> {
-        let media_type = content_type(&parts.headers);
-        if media_type.as_deref() != Some("multipart/form-data") {
-            return Err(wrong_content_type(media_type.as_deref(), "the form as multipart/form-data"));
+/// A submitted form whose token wasn't checked yet.
+pub(crate) struct Submitted {
+    upload: Upload,
+    /// All fields but the input, as a URL-encoded form.
+    fields: String,
+}
+
+impl Submitted {
+    pub(crate) async fn read(api: &Arc<Api>, parts: Parts, body: Body) -> Result<Self, Problem> {
+        if !is_multipart(&parts.headers) {
+            return Err(wrong_content_type(content_type(&parts.headers).as_deref(), "the form as multipart/form-data"));
         }
         let request = Request::from_parts(parts, read_upload(api, body, MAX_BODY).await?.into());
         let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
-        let (mut upload, fields) = Self::split(multipart).await.map_err(|error| malformed(error.body_text()))??;
-        Token::read(fields.as_bytes())?.check(session)?;
+        Self::split(multipart).await.map_err(|error| malformed(error.body_text()))?
+    }
+
+    pub(crate) fn token(&self) -> Result<Token, Problem> {
+        Token::read(self.fields.as_bytes())
+    }
+
+    /// The refusal for a form of another session or team. A page can't choose a file, so it keeps the file's content as
+    /// the later steps do.
+    pub(super) fn refusal(&self, api: &Api, request: &Parts, session: &Session) -> Option<Response> {
+        if self.token().is_ok_and(|token| token.check(session).is_ok()) {
+            return None;
+        }
+        let upload = &self.upload;
+        let mut kept = Serializer::new(self.fields.clone());
+        kept.append_pair("list", &upload.list);
+        if upload.input != upload.list {
+            kept.append_pair("input", &upload.encoded());
+        }
+        if !upload.file_name.is_empty() {
+            kept.append_pair("file_name", &upload.file_name);
+        }
+        refuse_other_session(api, request, kept.finish().as_bytes(), session)
+    }
+
+    pub(super) fn parse(self) -> Result<Upload, Problem> {
+        let Self { mut upload, fields } = self;
         let Step { file_name, confirmed, seen, was } = parse_fields(fields.as_bytes())?;
         if upload.file_name.is_empty() {
             upload.file_name = file_name;
@@ -97,12 +128,12 @@ impl Upload {
         upload.file_name = upload.file_name.chars().take(100).collect();
         let mut choices: Choices = parse_fields(fields.as_bytes())?;
         choices.prefer_corrections(&was);
-        Ok(Self { choices, confirmed, seen, ..upload })
+        Ok(Upload { choices, confirmed, seen, ..upload })
     }
 
-    /// Separates the input from the other fields, which are returned as a URL-encoded form.
-    async fn split(mut multipart: Multipart) -> Result<Result<(Self, String), Problem>, MultipartError> {
-        let (mut upload, mut fields) = (Self::default(), String::new());
+    /// Separates the input from the other fields.
+    async fn split(mut multipart: Multipart) -> Result<Result<Self, Problem>, MultipartError> {
+        let (mut upload, mut fields) = (Upload::default(), String::new());
         while let Some(field) = multipart.next_field().await? {
             let (name, file_name) = (field.name().unwrap_or_default().to_owned(), field.file_name().map(str::to_owned));
             let value = field.bytes().await?;
@@ -121,9 +152,11 @@ impl Upload {
         if upload.file_name.is_empty() && upload.input.is_empty() {
             upload.input = upload.list.clone().into();
         }
-        Ok(if upload.input.len() > MAX_INPUT { Err(too_large()) } else { Ok((upload, fields)) })
+        Ok(if upload.input.len() > MAX_INPUT { Err(too_large()) } else { Ok(Self { upload, fields }) })
     }
+}
 
+impl Upload {
     /// The error message if the input is missing or empty, or if there is both a file and a pasted list.
     pub(super) fn mistake(&self) -> Option<&'static str> {
         match (self.file_name.is_empty(), self.input.trim_ascii().is_empty()) {

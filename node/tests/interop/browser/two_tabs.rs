@@ -55,7 +55,18 @@ async fn a_form_acts_in_the_team_in_which_it_was_opened() {
     for (team, is_listed) in teams.iter().zip([false, true]) {
         assert_eq!(team.open("/ui/people").await.text().contains("leaver@example.com"), is_listed);
     }
-    assert_eq!(browser.end(&["/ui/shorten", "/ui/people/2"]).await, [""; 0]);
+
+    browser.open("/ui/import").await;
+    browser.fill("Or paste a list", "https://example.com/one\nhttps://example.com/two").await;
+    switch_in_new_tab(&browser, "Sales").await;
+    browser.press("Show preview").await;
+    browser.press("Switch back and send it").await;
+    browser.press("Import 2 links").await;
+    browser.sees("Imported 2 links").await;
+    for (team, count) in teams.iter().zip([3, 0]) {
+        assert_eq!(team.open("/api/v1/links").await.json()["links"].as_array().unwrap().len(), count);
+    }
+    assert_eq!(browser.end(&["/ui/shorten", "/ui/people/2", "/ui/import"]).await, [""; 0]);
 }
 
 #[tokio::test]

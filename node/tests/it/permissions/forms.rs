@@ -8,9 +8,21 @@ use tokio::net::TcpStream;
 
 use super::roles::{PAGES, sources};
 use crate::support::people::{PASSWORD, between, is_open, number_of};
-use crate::support::{Browser, TestNode, eventually};
+use crate::support::{Browser, Response, TestNode, eventually};
 
 const OWN_PAGE: [(&str, &str); 1] = [("sec-fetch-site", "same-origin")];
+
+/// Sends a form as a browser sends one that can have a file. The field `file` is the content of `a.csv`.
+async fn send_multipart(node: &TestNode, cookie: &str, path: &str, fields: &[(&str, &str)]) -> Response {
+    let part = |(name, value): &(&str, &str)| {
+        let file_name = if *name == "file" { "; filename=\"a.csv\"" } else { "" };
+        format!("--x\r\nContent-Disposition: form-data; name=\"{name}\"{file_name}\r\n\r\n{value}\r\n")
+    };
+    let body = fields.iter().map(part).collect::<String>() + "--x--\r\n";
+    let headers = [("content-type", "multipart/form-data; boundary=x"), OWN_PAGE[0], ("cookie", cookie)];
+    let client = node.visitor();
+    client.send(client.request("POST".parse().unwrap(), path, &headers, body.into())).await
+}
 
 #[tokio::test]
 async fn in_another_team_every_form_does_nothing_and_keeps_what_was_typed() {
@@ -19,8 +31,8 @@ async fn in_another_team_every_form_does_nothing_and_keeps_what_was_typed() {
     let csrf = browser.csrf().await;
     browser.submit("/ui/teams", &[("name", "Sales")]).await;
     let log = node.client().get("/api/v1/audit").await.json();
-    // These do the same in every team. The import has a file, and its own test.
-    let others = ["/ui/account", "/ui/teams/switch", "/ui/teams/return", "/ui/domains", "/ui/import"];
+    // These do the same in every team.
+    let others = ["/ui/account", "/ui/teams/switch", "/ui/teams/return", "/ui/domains"];
     for (route, right, fields) in PAGES {
         let Some(path) = route.strip_prefix("POST ") else { continue };
         if right.is_empty() || others.iter().any(|other| path.starts_with(other)) {
@@ -29,7 +41,11 @@ async fn in_another_team_every_form_does_nothing_and_keeps_what_was_typed() {
         let parts: Vec<_> = path.split('/').map(|part| if part.starts_with('{') { "1" } else { part }).collect();
         let mut fields: Vec<_> = fields.split('&').filter_map(|field| field.split_once('=')).collect();
         fields.extend([("csrf", csrf.as_str()), ("typed", "by hand")]);
-        let page = browser.send(&parts.join("/"), &OWN_PAGE, &fields).await;
+        let page = if path == "/ui/import" {
+            send_multipart(&node, &browser.cookie, path, &fields).await
+        } else {
+            browser.send(&parts.join("/"), &OWN_PAGE, &fields).await
+        };
         let shown = ["<bdi>Marketing</bdi>", "<bdi>Sales</bdi>", "name=\"typed\" value=\"by hand\"", "Switch back"];
         assert!(page.status == 403 && shown.iter().all(|text| page.text().contains(text)), "{route}: {page:?}");
     }
@@ -88,30 +104,22 @@ async fn a_form_keeps_its_team_through_a_new_sign_in_and_only_a_member_can_retur
 }
 
 #[tokio::test]
-async fn a_file_is_not_imported_into_another_team() {
+async fn the_largest_file_is_kept_until_its_sender_has_switched_back() {
     let node = TestNode::start().await;
     let mut browser = Browser::in_new_team(&node.client(), &node.key, "Marketing").await;
-    let (csrf, team) = (browser.csrf().await, number_of(&browser, "Marketing").await);
-    let part =
-        |name: &str, value: &str| format!("--x\r\nContent-Disposition: form-data; name={name}\r\n\r\n{value}\r\n");
-    let form =
-        part("\"csrf\"", &csrf) + &part("\"file\"; filename=\"a.csv\"", "url\nhttps://example.com/") + "--x--\r\n";
-    let send = async |cookie: &str| {
-        let (client, kind) = (node.visitor(), ("content-type", "multipart/form-data; boundary=x"));
-        client
-            .send(client.request(
-                "POST".parse().unwrap(),
-                "/ui/import",
-                &[kind, OWN_PAGE[0], ("cookie", cookie)],
-                form.clone().into(),
-            ))
-            .await
-    };
+    let csrf = browser.csrf().await;
     browser.submit("/ui/teams", &[("name", "Sales")]).await;
-    let refusal = send(&browser.cookie).await.problem(403, "foreign-form");
-    assert!(refusal.contains("“Marketing”") && refusal.contains("“Sales”"), "{refusal}");
-    browser.submit("/ui/teams/switch", &[("team", &team)]).await;
-    assert_eq!(send(&browser.cookie).await.status, 200);
+    let file = format!("url\n{}", format!("https://example.com/{}\n", "a".repeat(2000)).repeat(1035));
+    let held = send_multipart(&node, &browser.cookie, "/ui/import", &[("csrf", &csrf), ("file", &file)]).await;
+    assert_eq!(held.status, 403);
+    let kept =
+        ["csrf", "file_name", "input"].map(|name| (name, between(&held, &format!("name=\"{name}\" value=\""), '"')));
+
+    let switched = send_multipart(&node, &browser.cookie, "/ui/teams/return?next=%2Fui%2Fimport", &kept).await;
+    assert_eq!((switched.status.as_u16(), switched.header("location")), (307, "/ui/import"));
+    let cookie = switched.header("set-cookie").split(';').next().unwrap();
+    let preview = send_multipart(&node, cookie, "/ui/import", &kept).await;
+    assert!(preview.status == 200 && ["a.csv", "1,035"].iter().all(|text| preview.text().contains(text)));
 }
 
 /// Sends a form, of which the last `missing` bytes never arrive, and hangs up once the node works on it.

@@ -82,6 +82,11 @@ pub fn refuse_other_sites(api: &IdApi, headers: &HeaderMap) -> Result<(), Proble
     Ok(())
 }
 
+/// Whether the request has a form that can carry files.
+pub fn is_multipart(headers: &HeaderMap) -> bool {
+    content_type(headers).as_deref() == Some("multipart/form-data")
+}
+
 /// Reads the body of a form, which has at most `limit` bytes.
 pub async fn read_fields(api: &IdApi, headers: &HeaderMap, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let media_type = content_type(headers);

@@ -12,6 +12,7 @@ use axum::response::Response;
 use stint_model::domain::label::Title;
 use url::form_urlencoded;
 
+use super::form::is_multipart;
 use super::layout::{Layout, Section, page};
 use super::session::Session;
 use super::token::Token;
@@ -35,6 +36,7 @@ struct HeldForm {
     layout: Layout,
     fields: Vec<(String, String)>,
     has_password: bool,
+    is_multipart: bool,
     /// Has the new session's secret, but still the team in which the form was opened.
     token: Token,
     other_team: Option<OtherTeam>,
@@ -73,5 +75,6 @@ pub fn hold(api: &IdApi, request: &Parts, fields: &[u8], session: Option<&Sessio
     // No session has the secret "ended", so the next page is this one again.
     session.map_or("ended", |session| &session.csrf).clone_into(&mut token.secret);
     token.team = token.team.or_else(|| Token::of(session?).team);
-    Some(page(status, &HeldForm { layout, fields, has_password, token, other_team }))
+    let is_multipart = is_multipart(&request.headers);
+    Some(page(status, &HeldForm { layout, fields, has_password, is_multipart, token, other_team }))
 }
