@@ -77,7 +77,9 @@ pub(super) async fn show(
 
     let fields = link.names().map(|name| (name.to_owned(), link.text(name)));
     let days = days.iter().map(|day| (day.text("day"), day.text("clicks")));
-    console.print_lines(fields.chain(days).map(|(name, text)| format!("{name:<10}  {text}")))
+    let lines: Vec<_> = fields.chain(days).collect();
+    let width = lines.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+    console.print_lines(lines.iter().map(|(name, text)| format!("{name:<width$}  {text}")))
 }
 
 pub(super) async fn list(
