@@ -5,6 +5,7 @@
 //! If it is full, a request is refused at once, unless it asks to wait.
 
 pub mod batch_size;
+mod gathering;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -17,12 +18,14 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use self::gathering::Gathering;
+
 /// The maximum number of queued requests, besides those in progress. It fits all new links that a node admits at once,
 /// from single and bulk requests together.
 const QUEUE_LENGTH: usize = 8192;
 /// The maximum number of requests in a batch. It is large enough to make the cost of a commit small for each request,
 /// and small enough to commit within milliseconds.
-const LARGEST_BATCH: usize = 512;
+pub const LARGEST_BATCH: usize = 512;
 /// Once this many requests wait, they may start a concurrent batch. At this size, the commit is less than a tenth of
 /// the batch's cost.
 const WORTH_A_BATCH: usize = 128;
@@ -56,11 +59,22 @@ struct Waiting<I, O> {
     reply: oneshot::Sender<Result<O, StoreError>>,
 }
 
-/// When a batch may start.
-#[derive(Clone, Copy)]
-struct Pace {
-    max_concurrent: usize,
-    longest_pause: Duration,
+/// When a batch may start, and how large it may be.
+#[derive(Clone, Copy, Debug)]
+pub struct Pace {
+    /// How many batches may be in progress at the same time.
+    pub max_concurrent: usize,
+    /// The maximum number of requests in a batch.
+    pub largest: usize,
+    /// How long a batch may wait for the callers of the previous one. Use it if a batch costs the same whatever its
+    /// size. A single caller never waits.
+    pub longest_pause: Duration,
+}
+
+impl Default for Pace {
+    fn default() -> Self {
+        Self { max_concurrent: 1, largest: LARGEST_BATCH, longest_pause: Duration::ZERO }
+    }
 }
 
 /// Sends requests to a batch worker.
@@ -83,36 +97,18 @@ impl<I, O> Batcher<I, O> {
         W: Fn(Vec<I>) -> F,
         F: Future<Output = Result<Vec<O>, StoreError>>,
     {
-        Self::start(stop, Pace { max_concurrent, longest_pause: Duration::ZERO }, work)
+        Self::paced(stop, Pace { max_concurrent, ..Pace::default() }, work)
     }
 
-    /// Like [`Batcher::new`], but a batch waits briefly for more requests. Use it if a batch costs the same whatever
-    /// its size.
-    ///
-    /// Without the wait, callers that send a request right after each answer would split into two alternating batches.
-    /// So a batch waits until the previous batch's callers are back, but no longer than that batch took, nor than
-    /// `longest_pause`. A single caller never waits.
-    pub fn gathering<W, F>(
-        stop: CancellationToken,
-        longest_pause: Duration,
-        work: W,
-    ) -> (Self, impl Future<Output = ()>)
-    where
-        I: Clone,
-        W: Fn(Vec<I>) -> F,
-        F: Future<Output = Result<Vec<O>, StoreError>>,
-    {
-        Self::start(stop, Pace { max_concurrent: 1, longest_pause }, work)
-    }
-
-    fn start<W, F>(stop: CancellationToken, pace: Pace, work: W) -> (Self, impl Future<Output = ()>)
+    /// Like [`Batcher::new`], with a choice of when batches start.
+    pub fn paced<W, F>(stop: CancellationToken, pace: Pace, work: W) -> (Self, impl Future<Output = ()>)
     where
         I: Clone,
         W: Fn(Vec<I>) -> F,
         F: Future<Output = Result<Vec<O>, StoreError>>,
     {
         // The worker buffers up to one batch outside the channel, and those requests count towards `QUEUE_LENGTH` too.
-        let (queue, waiting) = mpsc::channel(QUEUE_LENGTH - LARGEST_BATCH);
+        let (queue, waiting) = mpsc::channel(QUEUE_LENGTH - pace.largest);
         (Self { queue }, run(waiting, stop, pace, work))
     }
 
@@ -140,7 +136,7 @@ impl<I, O> Batcher<I, O> {
 async fn run<I, O, W, F>(
     mut queue: mpsc::Receiver<Waiting<I, O>>,
     stop: CancellationToken,
-    Pace { max_concurrent, longest_pause }: Pace,
+    Pace { max_concurrent, largest, longest_pause }: Pace,
     work: W,
 ) where
     I: Clone,
@@ -150,12 +146,13 @@ async fn run<I, O, W, F>(
     let mut in_progress = FuturesUnordered::new();
     let mut next = Vec::new();
     let mut is_open = true;
+    let mut gathering = Gathering::default();
     // How many requests the next batch waits for, and until when.
     let mut expected = 0;
     let mut until = Instant::now();
     loop {
         let are_many = next.len() >= WORTH_A_BATCH;
-        let are_all = next.len() >= expected.min(LARGEST_BATCH) || !is_open;
+        let are_all = next.len() >= expected.min(largest) || !is_open;
         let can_start_alone = are_all && in_progress.is_empty();
         let can_start_beside = are_many && in_progress.len() < max_concurrent;
         if (can_start_alone || can_start_beside) && !next.is_empty() {
@@ -168,10 +165,10 @@ async fn run<I, O, W, F>(
             // Even if all senders are gone, wait for `stop`: a task that ends early counts as failed.
             return stop.cancelled().await;
         }
-        let room = LARGEST_BATCH - next.len();
+        let room = largest - next.len();
         tokio::select! {
             received = queue.recv_many(&mut next, room), if is_open && room > 0 => is_open = received > 0,
-            Some((size, began)) = in_progress.next() => if !longest_pause.is_zero() {
+            Some((size, began)) = in_progress.next() => if !longest_pause.is_zero() && gathering.pays(size, next.len()) {
                 expected = size + next.len();
                 until = Instant::now() + began.elapsed().min(longest_pause);
             },
@@ -282,8 +279,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_gathering_batch_waits_briefly_for_the_callers_of_the_last_one() {
         let (started, gate) = (Mutex::new(Vec::new()), Semaphore::new(0));
-        let longest_pause = Duration::from_millis(20);
-        let (batcher, worker) = Batcher::gathering(CancellationToken::new(), longest_pause, |items: Vec<usize>| {
+        let pace = Pace { longest_pause: Duration::from_millis(20), ..Pace::default() };
+        let (batcher, worker) = Batcher::paced(CancellationToken::new(), pace, |items: Vec<usize>| {
             started.lock().push(items.len());
             gate.acquire().map(|permit| {
                 permit.unwrap().forget();
@@ -296,11 +293,13 @@ mod tests {
             ("its batch ends", 50, 1, 0, &[1]),
             ("a single caller never waits", 0, 0, 1, &[1, 1]),
             ("three more arrive", 0, 0, 3, &[1, 1]),
-            ("they wait for the first caller", 50, 1, 0, &[1, 1]),
-            ("who comes back", 1, 0, 1, &[1, 1, 4]),
-            ("their batch ends", 50, 1, 0, &[1, 1, 4]),
-            ("only two come back", 10, 0, 2, &[1, 1, 4]),
-            ("the pause ends", 12, 0, 0, &[1, 1, 4, 2]),
+            ("they don't wait for the first caller", 50, 1, 0, &[1, 1, 3]),
+            ("nobody arrives during their batch", 50, 1, 0, &[1, 1, 3]),
+            ("so the first to come back waits", 1, 0, 1, &[1, 1, 3]),
+            ("for the others", 1, 0, 2, &[1, 1, 3, 3]),
+            ("their batch ends", 50, 1, 0, &[1, 1, 3, 3]),
+            ("only two come back", 10, 0, 2, &[1, 1, 3, 3]),
+            ("the pause ends", 12, 0, 0, &[1, 1, 3, 3, 2]),
         ] {
             tokio::time::advance(Duration::from_millis(ms)).await;
             gate.add_permits(finished);

@@ -19,7 +19,7 @@ use stint_idgen::allocator::{Refusal, Reply};
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::id_source::IdError;
 use stint_model::ports::spawn::Spawn;
-use stint_tasks::batch::Batcher;
+use stint_tasks::batch::{Batcher, Pace};
 
 use super::direct::DirectIds;
 
@@ -50,7 +50,8 @@ impl OrderedIds {
     pub(super) fn start(spawn: &dyn Spawn) -> Self {
         let start_queue = |name| {
             let work = async |requests: Vec<Request>| Ok(send(&requests).await);
-            let (queue, worker) = Batcher::gathering(spawn.stopping(), LONGEST_PAUSE, work);
+            let pace = Pace { longest_pause: LONGEST_PAUSE, ..Pace::default() };
+            let (queue, worker) = Batcher::paced(spawn.stopping(), pace, work);
             spawn.spawn(name, Box::pin(worker));
             queue
         };
