@@ -36,8 +36,9 @@ use super::breaker::Breaker;
 /// If the clock is behind the last ID by at most this much, a draw waits until it has caught up. NTP's corrections are
 /// smaller. After a larger jump, an immediate error is better than a queue of requests.
 const SHORT_ROLLBACK: Duration = Duration::from_millis(50);
-/// The shortest pause before the clock is read again, because IDs count milliseconds.
-const TICK: Duration = Duration::from_millis(1);
+/// The pause before the clock is read again. IDs count milliseconds, but Tokio rounds each deadline up to its next
+/// millisecond anyway. A pause of a whole one would therefore skip every second millisecond.
+const UNTIL_NEXT_TICK: Duration = Duration::from_micros(1);
 /// How many IDs are generated before the lease's lock is released, so that a large request doesn't delay small
 /// requests.
 const CHUNK: usize = 256;
@@ -280,8 +281,8 @@ impl Unavailability {
             return None;
         }
         let wanted = match why {
-            SnowflakeError::ClockStopped | SnowflakeError::Discarded { .. } => TICK,
-            SnowflakeError::ClockWentBack { by } if *by <= SHORT_ROLLBACK => (*by).max(TICK),
+            SnowflakeError::ClockStopped | SnowflakeError::Discarded { .. } => UNTIL_NEXT_TICK,
+            SnowflakeError::ClockWentBack { by } if *by <= SHORT_ROLLBACK => (*by).max(UNTIL_NEXT_TICK),
             SnowflakeError::TooEarly { wait } if *wait <= patience => *wait,
             SnowflakeError::NotLeased | SnowflakeError::LeaseOver | SnowflakeError::NoWorkerFree { .. } => patience,
             SnowflakeError::ClockWentBack { .. }
