@@ -22,6 +22,7 @@ mod first_use;
 mod holder;
 mod ordered;
 mod pool;
+mod reports;
 mod seeds;
 #[cfg(test)]
 pub(super) mod tests;
@@ -38,6 +39,7 @@ use holder::Holder;
 use ordered::OrderedIds;
 use parking_lot::{Mutex, RwLock};
 use pool::NamespacePool;
+use reports::Reports;
 use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::scramble::ScrambleKey;
 use stint_idgen::{Key, Lane, Pool};
@@ -83,6 +85,7 @@ struct Context {
     /// Makes requests that need the allocators fail fast while the allocators are unreachable.
     breaker: Breaker,
     ordered: OrderedIds,
+    reports: Reports,
 }
 
 /// IDs of all namespaces, from the allocators.
@@ -110,6 +113,7 @@ impl RaftIds {
     ) -> Self {
         let context = Arc::new(Context {
             ordered: OrderedIds::start(&*spawn),
+            reports: Reports::default(),
             allocator,
             fence,
             options,

@@ -1,4 +1,4 @@
-//! The bodies of [`super::path::TAKE`]: a list of commands that take IDs, and the list of their replies.
+//! The bodies of [`super::path::TAKE`]: a list of commands that take IDs or return blocks, and the list of their replies.
 
 use bytes::Bytes;
 use serde_bytes::ByteBuf;
@@ -16,13 +16,16 @@ pub(crate) enum BatchError {
     List(#[from] CodecError),
     #[error(transparent)]
     Item(#[from] DecodeError),
-    #[error("a batch has 1 to {MAX_LEN} commands that take IDs, and one reply to each")]
+    #[error("a batch has 1 to {MAX_LEN} commands that take or return IDs, and one reply to each")]
     Contents,
 }
 
 /// Whether a command may be in a batch. Others need more than a commit, such as a line in the audit log.
 pub(crate) const fn admits(command: &Command) -> bool {
-    matches!(command, Command::Take { .. } | Command::TakeCompact { .. } | Command::TakeInPeriod { .. })
+    matches!(
+        command,
+        Command::Take { .. } | Command::TakeCompact { .. } | Command::TakeInPeriod { .. } | Command::Return { .. }
+    )
 }
 
 pub(crate) fn encode<T>(items: &[T], encode_item: fn(&T) -> Vec<u8>) -> Bytes {

@@ -9,17 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{Command, Grant, HolderId, MAX_IDS_AT_ONCE, NamespaceName, Refusal, Reply};
+use stint_idgen::allocator::{Command, Grant, HolderId, MAX_IDS_AT_ONCE, NamespaceName, Reply};
 use stint_idgen::{BlockUse, IdRange, Lane};
 use stint_model::ports::entropy::random_128;
-use tokio::time::timeout;
 
 use super::cached_status::CachedStatus;
 use super::{Context, is_gone};
 use crate::supply::{BlockSource, Ended, NoBlock};
-
-/// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Requests one namespace's blocks from the allocators.
 ///
@@ -101,14 +97,6 @@ impl Holder {
         }
         Ok(grant)
     }
-
-    async fn return_grant(&self, grant: &Grant, used_to: u64) {
-        let command = Command::Return { holder: self.id, grant: grant.id, used_to };
-        match timeout(REPORT_TIMEOUT, self.context.allocator.submit(command)).await {
-            Ok(Ok(Reply::Returned { .. } | Reply::Refused(Refusal::GrantNotLive(_)))) => {}
-            outcome => tracing::debug!(?outcome, "could not report how many IDs of a block were used"),
-        }
-    }
 }
 
 #[async_trait]
@@ -162,11 +150,13 @@ impl BlockSource for Holder {
     /// Reports how many IDs of the blocks were used. This is only for the allocators' statistics, so a lost report does
     /// no harm. The unused IDs of a block become a gap, because they are never granted again.
     async fn report_uses(&mut self, uses: Vec<BlockUse>) {
+        let mut returns = Vec::new();
         for done in uses {
             let Some(at) = self.grants.iter().position(|grant| grant.range == done.block) else { continue };
             if let Some(grant) = self.grants.remove(at) {
-                self.return_grant(&grant, done.used_to).await;
+                returns.push(Command::Return { holder: self.id, grant: grant.id, used_to: done.used_to });
             }
         }
+        self.context.reports.send(&*self.context.allocator, returns).await;
     }
 }
