@@ -67,6 +67,9 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// The name of an owner that wasn't removed.
     async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError>;
 
+    /// The owner with exactly this name, unless it was removed.
+    async fn find_team(&self, name: &str) -> Result<Option<Team>, StoreError>;
+
     /// The owner with this name. If there is none, a new one is created.
     async fn put_team(&self, name: &Title) -> Result<Team, StoreError>;
 

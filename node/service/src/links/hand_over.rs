@@ -10,6 +10,7 @@ use futures_util::future::try_join_all;
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
+use stint_model::domain::label::Title;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::{Administer, Permit, ReadLinks};
 use stint_model::ports::link_store::{Edit, Expected, StoreError};
@@ -59,6 +60,11 @@ impl ManageLinks {
         let teams = self.teams.teams().await?.into_iter().map(|team| (team.id, team.name.to_string()));
         let all = teams.chain([(OwnerId::ANONYMOUS, "anonymous".to_owned())]);
         Ok(all.filter(|(owner, _)| by.caller.may_touch(*owner)).collect())
+    }
+
+    /// Whether a team or a built-in owner has this name.
+    pub async fn has_owner(&self, name: &Title, _: &Permit<Administer>) -> Result<bool, StoreError> {
+        Ok(self.teams.find_team(name.as_str()).await?.is_some())
     }
 
     /// Hands a link to the team with this name. The link keeps its clicks and history, and its past clicks stay in the

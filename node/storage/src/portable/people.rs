@@ -155,6 +155,10 @@ impl<S: Statements> PeopleStore for Portable<S> {
         Ok(self.0.read("find a team", find, &[number(id.0)]).await?.pop().map(|row| team(row).name))
     }
 
+    async fn find_team(&self, name: &str) -> Result<Option<Team>, StoreError> {
+        teams::find_team(&self.0, name).await
+    }
+
     async fn put_team(&self, name: &Title) -> Result<Team, StoreError> {
         teams::put_team(&self.0, name).await
     }

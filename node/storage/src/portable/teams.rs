@@ -31,14 +31,18 @@ pub(super) fn team((id, name): (i32, String)) -> Team {
     Team { id: OwnerId(id.into()), name: Title::from_stored(name) }
 }
 
+pub(super) async fn find_team(database: &impl Statements, name: &str) -> Result<Option<Team>, StoreError> {
+    let find = "SELECT id, name FROM owners WHERE name = $1 AND removed_at IS NULL";
+    Ok(database.read("find a team", find, &[text(name)]).await?.pop().map(team))
+}
+
 /// Finds or creates the team with this name. Passing the placeholder name of a removed team restores that team.
 pub(super) async fn put_team(database: &impl Statements, name: &Title) -> Result<Team, StoreError> {
-    let name = [text(name.as_str())];
     // Reads first: an insert uses up an ID even if the team exists, and single sign-on calls this at each sign-in.
-    let find = "SELECT id, name FROM owners WHERE name = $1 AND removed_at IS NULL";
-    if let Some(row) = database.read("find a team", find, &name).await?.pop() {
-        return Ok(team(row));
+    if let Some(team) = find_team(database, name.as_str()).await? {
+        return Ok(team);
     }
+    let name = [text(name.as_str())];
     let insert =
         "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO UPDATE SET removed_at = NULL RETURNING id, name";
     database.write("create a team", insert, &name).await?.map(team).ok_or(StoreError::Corrupt { what: "owners" })

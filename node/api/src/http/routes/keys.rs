@@ -193,7 +193,7 @@ pub(crate) async fn create_key(
     let scopes = parse_scopes(&request.scopes)?;
     let namespaces = Namespaces::parse(request.namespaces.as_deref(), scopes)
         .map_err(|error| Problem::field(ProblemKind::InvalidField, "namespaces", error.to_string()))?;
-    let is_new_team = api.links.team_names(&admin.reading()).await?.values().all(|team| team != owner.as_str());
+    let is_new_team = !api.links.has_owner(&owner, &admin).await?;
     let settings = KeySettings {
         name,
         owner_name: owner,
