@@ -44,6 +44,9 @@ _TOO_FEW_LEFT = ("ids-exhausted", "namespace-paused", "period-full", "quota-reac
 _MAX_COUNT = 100_000
 # A busy client holds more: up to a tenth of what it has issued in about ten minutes. All three times are in seconds.
 _LONG_AVERAGE, _EARNED, _SHORT_AVERAGE = 600, 60, 10
+# A call that takes the lock sets aside one in so many of the reserved IDs, at most so many, for calls without the lock.
+# They count as used from then on, so a larger share would distort the rate and the moment of the next refill.
+_READY = 256
 _MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its own range
 # The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses their numbers.
 _SLOTS = 16
@@ -165,6 +168,12 @@ class Ids:
 
     def next(self) -> int:
         """Returns an ID that nobody else gets. Raises `Refused` or `Unavailable`."""
+        reserved = self._by_process.get((os.getpid(), _forks))  # Calling `_reserved` would take a quarter of the time.
+        if reserved and reserved.ready:
+            try:
+                return reserved.ready.popleft()
+            except IndexError:  # Another thread has taken the last one.
+                pass
         if (number := self._reserved().next()) is not None:
             return number
         with _Call(self) as call:
@@ -514,6 +523,8 @@ class _Reserved:
         self.is_on_demand = ids._on_demand  # also once Stint has said that these IDs can't be reserved
         self.has_ranges = False  # whether it has ever received any
         self.ranges: collections.deque[tuple[Iterator[int], float]] = collections.deque()  # with when each expires
+        # The IDs that come before those in `ranges`. Anybody may pop one without the lock, since that is atomic.
+        self.ready: collections.deque[int] = collections.deque()
         self.can_expire = ids._max_age != math.inf  # Otherwise, a call saves the time to check that.
         self.left = 0
         self.size = 10  # of the last request
@@ -546,18 +557,32 @@ class _Reserved:
             self.lock.release()
 
     def take(self) -> int | None:
+        if self.ready:
+            try:
+                return self.ready.popleft()
+            except IndexError:  # A call without the lock has taken the last one.
+                pass
         if self.can_expire:
             self.drop_expired()
         while self.ranges:
-            for number in self.ranges[0][0]:  # One instruction reads the ID and advances the range.
+            numbers = self.ranges[0][0]
+            for number in numbers:  # One instruction reads the ID and advances the range.
                 self.left -= 1
                 self.used += 1
                 if self.left <= self.size // 2 or self.left <= self.spare or (self.can_expire and self.is_aging()):
                     self.refill()
+                if self.left >= _READY and not self.can_expire:
+                    self.set_aside(numbers)
                 return number
             self.ranges.popleft()
         self.left = 0  # An interrupted call may not have counted its ID.
         return None
+
+    def set_aside(self, numbers: Iterator[int]) -> None:
+        if count := min(self.left // _READY, _READY, operator.length_hint(numbers)):
+            self.ready.extend(itertools.islice(numbers, count))  # No signal handler runs within this call.
+            self.left -= count
+            self.used += count
 
     def drop_expired(self) -> None:
         while self.ranges and self.ranges[0][1] <= time.monotonic():
@@ -604,7 +629,8 @@ class _Reserved:
         try:
             with self.lock:
                 self.drop_expired()
-                left, failure = self.left if self.ranges else 0, "; ".join(self.failures.values())
+                left = self.left + len(self.ready) if self.ranges else 0
+                failure = "; ".join(self.failures.values())
         except BaseException:
             self.unlock()
             raise
@@ -614,6 +640,7 @@ class _Reserved:
         self.closed.set()
         try:
             with self.lock:
+                self.ready.clear()
                 self.ranges.clear()
                 self.wake_all()
         except BaseException:

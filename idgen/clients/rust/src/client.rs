@@ -96,12 +96,15 @@ impl Client {
         self.check_process()?;
         let Inner { cluster, reserve, patience, form, namespaces, .. } = &*self.0;
         let mut namespaces = namespaces.lock().unwrap_or_else(PoisonError::into_inner);
-        let shared = namespaces.as_mut().ok_or(Error::Closed)?.entry(name.to_owned()).or_insert_with(|| {
-            let mut refill = Refill::new(Arc::clone(cluster), name.to_owned(), *form);
-            let fill = Box::new(move |shared: &Shared, count| refill.fill(shared, count));
-            Arc::new(Shared::new(Stock::new(*reserve, name == "snowflake"), fill, *patience))
-        });
-        Ok(Arc::clone(shared))
+        let namespaces = namespaces.as_mut().ok_or(Error::Closed)?;
+        if let Some(shared) = namespaces.get(name) {
+            return Ok(Arc::clone(shared));
+        }
+        let mut refill = Refill::new(Arc::clone(cluster), name.to_owned(), *form);
+        let fill = Box::new(move |shared: &Shared, count| refill.fill(shared, count));
+        let shared = Arc::new(Shared::new(Stock::new(*reserve, name == "snowflake"), fill, *patience));
+        namespaces.insert(name.to_owned(), Arc::clone(&shared));
+        Ok(shared)
     }
 }
 
