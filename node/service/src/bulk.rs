@@ -25,9 +25,6 @@ use crate::keys::IdentifyCallers;
 use crate::limits::{Allowance, RateLimits};
 use crate::links::{LinkError, ManageLinks, RowMode, Update, UpdatedRow};
 
-/// How many rows are created at the same time: two of the store's largest batches, so that one fills while the other is
-/// written.
-const IN_FLIGHT: usize = 1024;
 /// The maximum number of rows that are charged to the sender's rate limit in one call.
 const ADMITTED_TOGETHER: usize = 256;
 /// How many rows update existing links concurrently. Each update needs its own read, and a low limit keeps the team's
@@ -128,7 +125,7 @@ impl Bulk {
         rows: impl Stream<Item = Row<D>> + Send,
     ) -> impl Stream<Item = Outcome<D::Error>> + Send {
         let admitted = rows.ready_chunks(ADMITTED_TOGETHER).then(|rows| self.admit(rows)).flat_map(stream::iter);
-        admitted.map(|row| self.outcome(row)).buffered(IN_FLIGHT)
+        admitted.map(|row| self.outcome(row)).buffered(self.links.create.writes.rows_in_flight())
     }
 
     /// What was left of the sender's allowance at the last check, if there is a limit.

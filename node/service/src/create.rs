@@ -27,7 +27,6 @@ use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource};
 use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_tasks::batch::Batcher;
 use stint_tasks::shares::Shares;
 
 pub use self::authors::Author;
@@ -39,6 +38,7 @@ use super::resolve::ResolveLinks;
 use super::short_domains::ShortDomains;
 use super::targets::{TargetPolicy, TargetRefusal};
 use super::tiers::{AsOf, Tiers};
+use super::writers::Writers;
 
 /// How many keys to try for a new link. Two keys in a row are never taken by chance, but an import into an emptied
 /// deployment can occupy millions of consecutive keys. So each retry skips twice as many keys as the last.
@@ -178,7 +178,7 @@ pub struct CreateLinks {
     /// The store, for reading.
     pub store: Arc<dyn LinkStore>,
     /// Sends new links to the store.
-    pub writes: Batcher<NewLink, CreateOutcome>,
+    pub writes: Writers,
     /// Limits how much of the `writes` queue each owner can fill. Made by [`Self::shares`].
     pub shares: Shares,
     /// Gives existing links more names.
@@ -357,7 +357,7 @@ impl CreateLinks {
     async fn insert(&self, mut new: NewLink, request: &CreateRequest) -> Result<CreatedLink, CreateError> {
         let as_of = self.tiers.as_of();
         for tried in 0..TRIES {
-            let outcome = self.writes.submit(new.clone()).await.map_err(CreateError::Store)?;
+            let outcome = self.writes.write(new.clone(), request.is_bulk).await.map_err(CreateError::Store)?;
             let (link, created, is_reusable) = match outcome {
                 CreateOutcome::Created(link) => (link, true, new.reuse),
                 CreateOutcome::Reused(link) => (link, false, true),

@@ -22,6 +22,7 @@ use stint_model::ports::link_store::FenceStore;
 use stint_service::fence::{check_code_key, check_raft_lane};
 use stint_service::keys::ConfiguredKeys;
 use stint_service::tiers::Tiers;
+use stint_service::writers::Batching;
 use stint_storage::sqlite::{READERS, SqliteStore};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{IdMetrics, Registry, condition_metrics, member_metrics, pool_metrics};
@@ -107,7 +108,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
         stores: store.stores(),
         link_keys: ids,
         tiers: Tiers::local_only(local_cache(config, &runtime)),
-        write_batches: 1,
+        batching: Batching::LargeForBulk,
         concurrent_edits: 1,
         connections: READERS,
         clicks: &config.clicks,

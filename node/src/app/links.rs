@@ -36,7 +36,7 @@ use stint_service::stats::LinkStats;
 use stint_service::tasks;
 use stint_service::tiers::Tiers;
 use stint_service::visits::CountVisits;
-use stint_service::writers;
+use stint_service::writers::{Batching, Writers};
 use stint_storage::Stores;
 use stint_tasks::cleanup::keep_clean;
 use stint_tasks::lifecycle::Tasks;
@@ -59,8 +59,7 @@ pub(super) struct LinkParts<'a> {
     pub(super) link_keys: Arc<dyn KeySource>,
     /// The caches in front of the store.
     pub(super) tiers: Tiers,
-    /// How many batches of new links may be written at the same time.
-    pub(super) write_batches: usize,
+    pub(super) batching: Batching,
     /// How many links may be edited at the same time.
     pub(super) concurrent_edits: usize,
     /// How many connections to the database the node can have.
@@ -151,7 +150,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         spare_keys: SpareKeys::new(&*runtime.entropy),
         teams: TeamsByName::new(stores.people.clone()),
         store: store(),
-        writes: writers::of_links(store(), links.write_batches, &common.link_metrics, background),
+        writes: Writers::start(&store(), links.batching, &common.link_metrics, background),
         shares: CreateLinks::shares(),
         edits: edits.clone(),
         domains: domains.clone(),

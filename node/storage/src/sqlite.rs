@@ -101,10 +101,14 @@ impl SqliteStore {
             MigrateError::VersionMissing(version) => OpenError::Newer { path: shown(), version },
             source => OpenError::Migrate { path: shown(), source },
         })?;
+        // Each statement that inserts many rows keeps a journal of the pages that it changes, by default in a temporary
+        // file. This comes after the migrations, because they sort whole tables in the same place.
+        let in_memory = sqlx::query("PRAGMA temp_store = MEMORY").execute(&mut writer).await;
+        in_memory.map_err(|source| OpenError::Open { path: shown(), source })?;
         let reading = options.create_if_missing(false).read_only(true);
         let pool = || SqlitePoolOptions::new().max_connections(READERS).connect_lazy_with(reading.clone());
         let (readers, searchers) = (pool(), pool());
-        let write_options = writing.create_if_missing(false);
+        let write_options = writing.create_if_missing(false).pragma("temp_store", "MEMORY");
         Ok(Self {
             writer: Arc::new(Mutex::new(Some(writer))),
             write_failed: Arc::default(),

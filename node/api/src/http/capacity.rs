@@ -8,6 +8,8 @@ use stint_tasks::shares::{Busy, Shares, Sizes};
 use super::account;
 
 const MIB: u32 = 1 << 20;
+/// The memory for the rows of one owner's bulk requests, in bytes.
+pub(super) const ROWS_OF_AN_OWNER: u32 = 8 * MIB;
 /// How long CPU-heavy work waits for a permit before its request is refused.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(6);
 /// The minimum average speed of a long body, in bytes a second.
@@ -55,7 +57,7 @@ impl Default for Capacity {
         Self {
             memory: shares("large requests and answers", [128 * MIB, 32 * MIB, 16 * MIB, 4 * MIB]),
             bulk_requests: shares("bulk requests and downloads", [16, 4, 8, 4]),
-            bulk_rows: shares("rows", [32 * MIB, 8 * MIB, 4 * MIB, 4 * MIB]),
+            bulk_rows: shares("rows", [32 * MIB, ROWS_OF_AN_OWNER, 4 * MIB, 4 * MIB]),
             streams: shares("streams", [1000, 32, 32, 32]),
             password_checks: shares("password checks", [512, 32, 512, 32]),
             computing: shares("QR codes and long lists of IDs", [3, 1, 1, 1]),

@@ -69,7 +69,7 @@ impl CreateLinks {
         for name in names.into_iter().filter(|name| **name != code) {
             new.pointers.push(self.pointer(new.key, new.owner, request.domain, name.clone(), *by_admin).await?);
         }
-        Ok(match self.writes.submit(new).await.map_err(CreateError::Store)? {
+        Ok(match self.writes.write(new, request.is_bulk).await.map_err(CreateError::Store)? {
             CreateOutcome::Created(link) => Some(link),
             _ => None,
         })

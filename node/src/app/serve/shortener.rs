@@ -27,6 +27,7 @@ use stint_service::health::Allocators;
 use stint_service::tasks::OldChanges;
 use stint_service::tasks::changes::follow_changes;
 use stint_service::tiers::Tiers;
+use stint_service::writers::Batching;
 use stint_storage::postgres::PgStore;
 use stint_storage::postgres::clicks::PgClickStore;
 use stint_storage::postgres::servers::{Adopts, Deployment, MAX_REPLICA_LAG, ServerOptions, Servers};
@@ -136,7 +137,7 @@ pub(super) async fn start_shortener(
         stores: store.stores(),
         link_keys: keys,
         tiers,
-        write_batches: WRITE_BATCHES,
+        batching: Batching::Shared(WRITE_BATCHES),
         // The rest of the pool stays free for redirects, new links and reports.
         concurrent_edits: (config.database.pool_size as usize / 4).max(1),
         connections: config.database.pool_size,

@@ -17,6 +17,7 @@ use stint_telemetry::failing::{Purpose, Work};
 
 use super::refusals::Refusals;
 use crate::http::account;
+use crate::http::capacity::ROWS_OF_AN_OWNER;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_fields, parse_posted};
 use crate::http::layers::BULK;
@@ -25,10 +26,6 @@ use crate::http::state::{Api, RequestId};
 use crate::http::wire::links::CreateLinkRequest;
 use crate::http::wire::links::mode::ModeRequest;
 
-/// Each row of a bulk request counts as at least this many bytes against its sender's memory limit. It is low enough
-/// that one owner's limit covers all rows that are created concurrently, and high enough that the rows of all senders
-/// fit into the queue for new links.
-const LEAST_WEIGHT: usize = 8 << 10;
 /// The memory for the old and new values of one request's updates. Further rows only name their changed fields.
 const MAX_DETAILS: usize = 8 << 20;
 
@@ -53,9 +50,15 @@ impl LinkDraft {
 
     /// Waits until there is memory for a row, and parses it.
     pub(crate) async fn parse(api: &Arc<Api>, party: Party, text: &[u8]) -> (Self, Share) {
-        let memory = api.capacity.bulk_rows.take(party, account::weight(text).max(LEAST_WEIGHT)).await;
+        let memory = api.capacity.bulk_rows.take(party, account::weight(text).max(least_weight(api))).await;
         (Self::new(api, parse_posted(text)), memory)
     }
+}
+
+/// Each row of a bulk request counts as at least this many bytes against its sender's memory limit. So one owner's limit
+/// covers just the rows that are created concurrently, and the rows of all senders fit into the queue for new links.
+fn least_weight(api: &Api) -> usize {
+    ROWS_OF_AN_OWNER as usize / api.create.writes.rows_in_flight()
 }
 
 impl Draft for LinkDraft {
@@ -142,7 +145,7 @@ pub async fn create_rows(
     let party = account::party();
     let rows = stream::iter(rows)
         .then(|&(number, link)| async move {
-            let memory = api.capacity.bulk_rows.take(party, LEAST_WEIGHT).await;
+            let memory = api.capacity.bulk_rows.take(party, least_weight(api)).await;
             let draft = LinkDraft::new(api, parse_fields(link.fields()));
             Row { number, draft: Ok((draft, memory)) }
         })
