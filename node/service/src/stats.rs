@@ -212,7 +212,7 @@ impl LinkStats {
     /// Today's date in a time zone.
     pub fn today(&self, zone: &TimeZone) -> Date {
         let now = UnixMs::from_clock(self.clock.unix_ms()).get();
-        Timestamp::from_millisecond(now).unwrap_or_default().to_zoned(zone.clone()).date()
+        Timestamp::from_millisecond(now).unwrap_or_default().to_zoned_datetime(zone.clone()).date()
     }
 
     /// The total clicks of each of these links. Links without clicks are left out.

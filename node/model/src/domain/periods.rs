@@ -61,7 +61,7 @@ impl Periods {
 
     /// The first moment with this date. A day whose midnight is skipped begins when the clocks jump.
     fn start_ms(&self, date: Date) -> Option<u64> {
-        let start = date.to_zoned(self.zone.clone()).ok()?.timestamp();
+        let start = date.to_zoned_datetime(self.zone.clone()).ok()?.timestamp();
         Some(start.as_millisecond().try_into().unwrap_or(0))
     }
 

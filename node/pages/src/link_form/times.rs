@@ -1,6 +1,6 @@
 //! Converts between a stored time and its two fields: a day and a time in the visitor's zone.
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use stint_api::http::error::Problem;
@@ -99,6 +99,6 @@ pub(super) fn in_words(day: &str, time: &str) -> String {
     if day.is_empty() || time.is_empty() { day + time } else { format!("{day}, {time}") }
 }
 
-fn day_and_time(local: &Zoned) -> (String, String) {
+fn day_and_time(local: &ZonedDateTime) -> (String, String) {
     (local.date().to_string(), local.strftime("%H:%M").to_string())
 }

@@ -1,6 +1,6 @@
 //! A bar chart of clicks over time. All lengths are in percent, so that it fits any width.
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use stint_api::http::html::format::number;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
 use stint_model::domain::statistics::figures::Counts;
@@ -45,13 +45,13 @@ impl Chart {
     /// The chart of these intervals. Those that begin after `now` are left out.
     pub(super) fn new(calendar: &Calendar, interval: Interval, counts: &[Counts], now: UnixMs) -> Self {
         let begun = calendar.starts().iter().take_while(|start| start.timestamp().as_millisecond() <= now.get());
-        let intervals: Vec<(&Zoned, &Counts)> = begun.zip(counts).collect();
+        let intervals: Vec<(&ZonedDateTime, &Counts)> = begun.zip(counts).collect();
         let (count, most) = (intervals.len(), intervals.iter().max_by_key(|(_, counts)| counts.people + counts.bots));
         let highest = most.map_or(0, |(_, counts)| counts.people + counts.bots);
         let (step, parts) = axis(highest);
         let all = parts * step;
-        let (wide, name) = (count.max(1) as u64, |start: &Zoned| name(start, interval));
-        let bar = |(at, (start, counts)): (u64, &(&Zoned, &Counts))| Bar {
+        let (wide, name) = (count.max(1) as u64, |start: &ZonedDateTime| name(start, interval));
+        let bar = |(at, (start, counts)): (u64, &(&ZonedDateTime, &Counts))| Bar {
             name: name(start),
             people: number(counts.people),
             bots: number(counts.bots),
@@ -84,7 +84,7 @@ impl Chart {
     }
 }
 
-fn name(start: &Zoned, interval: Interval) -> String {
+fn name(start: &ZonedDateTime, interval: Interval) -> String {
     let format = match interval {
         Interval::Hour => "%-d %b, %H:%M",
         Interval::Day => "%a %-d %b",

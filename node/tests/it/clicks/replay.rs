@@ -209,7 +209,7 @@ async fn statistics_match_an_independent_count_over_kills_and_a_loss_of_redis() 
         let zone = time_zone::find(zone).unwrap();
         let calendar = Calendar::new(&zone, sunday, 1, Interval::Hour).unwrap();
         assert_eq!(calendar.len(), hours);
-        let local: Vec<_> = clicks.iter().map(|click| (click.at.to_zoned(zone.clone()), click)).collect();
+        let local: Vec<_> = clicks.iter().map(|click| (click.at.to_zoned_datetime(zone.clone()), click)).collect();
         for (subject, links) in subjects {
             let mut by_hour: BTreeMap<String, Vec<&Click>> = BTreeMap::new();
             for (at, click) in local.iter().filter(|(at, click)| at.date() == sunday && links.contains(&click.link)) {

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use stint_model::domain::time_zone::{self, UnknownTimeZone};
 use stint_model::domain::timestamp::UnixMs;
 
@@ -30,8 +30,8 @@ impl Zone {
     }
 
     /// Converts a timestamp to the local time in this zone.
-    pub fn at(&self, moment: UnixMs) -> Zoned {
-        Timestamp::from_millisecond(moment.get()).unwrap_or(Timestamp::MAX).to_zoned(self.0.clone())
+    pub fn at(&self, moment: UnixMs) -> ZonedDateTime {
+        Timestamp::from_millisecond(moment.get()).unwrap_or(Timestamp::MAX).to_zoned_datetime(self.0.clone())
     }
 
     /// The names of all other time zones, as options of a `<select>`.

@@ -3,7 +3,7 @@
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use csv::{QuoteStyle, Writer, WriterBuilder};
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use stint_model::domain::spreadsheet::safe;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
 use stint_model::domain::statistics::figures::{Counts, Figures};
@@ -69,6 +69,6 @@ impl IntoResponse for Table {
     }
 }
 
-pub(crate) fn rfc_3339(moment: &Zoned) -> String {
+pub(crate) fn rfc_3339(moment: &ZonedDateTime) -> String {
     moment.timestamp().display_with_offset(moment.offset()).to_string()
 }

@@ -2,7 +2,7 @@
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Span, Timestamp, TimestampRound, Unit, Zoned};
+use jiff::{SignedDuration, Span, Timestamp, TimestampRound, Unit, ZonedDateTime};
 
 use super::period::{Day, Quarter, Window};
 use crate::domain::timestamp::UnixMs;
@@ -52,7 +52,7 @@ impl Interval {
 #[derive(Clone, Debug)]
 pub struct Calendar {
     /// The beginning of each interval, and the end of the last one.
-    bounds: Vec<Zoned>,
+    bounds: Vec<ZonedDateTime>,
     quarters: Vec<Quarter>,
     /// Whether the intervals are hours.
     pub(super) is_hourly: bool,
@@ -68,7 +68,7 @@ impl Calendar {
 
     /// Exactly the days from `first` to `last`, so the first and the last interval can be shorter than the others.
     pub fn between(zone: &TimeZone, first: Date, last: Date, interval: Interval) -> Option<Self> {
-        let midnight = |date: Date| date.to_zoned(zone.clone()).ok();
+        let midnight = |date: Date| date.to_zoned_datetime(zone.clone()).ok();
         let (mut start, end) = (midnight(first)?, midnight(last.tomorrow().ok()?)?);
         let mut bounds = Vec::new();
         while start < end {
@@ -85,7 +85,7 @@ impl Calendar {
         Some(Self { is_hourly: interval == Interval::Hour, ..Self::with_bounds(bounds)? })
     }
 
-    fn with_bounds(bounds: Vec<Zoned>) -> Option<Self> {
+    fn with_bounds(bounds: Vec<ZonedDateTime>) -> Option<Self> {
         let quarters = bounds.iter().map(quarter).collect::<Option<_>>()?;
         (bounds.len() > 1).then_some(Self { bounds, quarters, is_hourly: false })
     }
@@ -108,11 +108,16 @@ impl Calendar {
     /// `None` if the previous period is empty, or would begin before 1970.
     pub fn before(&self, now: UnixMs) -> Option<Self> {
         let (start, length) = (&self.bounds[0], self.end().date() - self.first_date());
-        let earlier =
-            |moment: &Zoned| moment.datetime().checked_sub(length).ok()?.to_zoned(start.time_zone().clone()).ok();
+        let earlier = |moment: &ZonedDateTime| {
+            moment.datetime().checked_sub(length).ok()?.to_zoned_datetime(start.time_zone().clone()).ok()
+        };
         let nearest = TimestampRound::new().smallest(Unit::Minute).increment(15);
-        let now = Timestamp::from_millisecond(now.get()).ok()?.round(nearest).ok()?.to_zoned(start.time_zone().clone());
-        let first = self.first_date().checked_sub(length).ok()?.to_zoned(start.time_zone().clone()).ok()?;
+        let now = Timestamp::from_millisecond(now.get())
+            .ok()?
+            .round(nearest)
+            .ok()?
+            .to_zoned_datetime(start.time_zone().clone());
+        let first = self.first_date().checked_sub(length).ok()?.to_zoned_datetime(start.time_zone().clone()).ok()?;
         let end = if now < *self.end() { earlier(&now)? } else { start.clone() };
         (first < end).then(|| Self::with_bounds(vec![first, end]))?
     }
@@ -138,12 +143,12 @@ impl Calendar {
     }
 
     /// The beginning of each interval.
-    pub fn starts(&self) -> &[Zoned] {
+    pub fn starts(&self) -> &[ZonedDateTime] {
         &self.bounds[..self.len()]
     }
 
     /// The end of the last interval.
-    pub fn end(&self) -> &Zoned {
+    pub fn end(&self) -> &ZonedDateTime {
         &self.bounds[self.len()]
     }
 
@@ -168,7 +173,7 @@ impl Calendar {
     /// The interval that has the noon of this date, in the calendar's time zone.
     pub(crate) fn position_of_date(&self, day: Day) -> Option<usize> {
         let noon = EPOCH.checked_add(Span::new().days(day.0)).ok()?.at(12, 0, 0, 0);
-        self.position(quarter(&noon.to_zoned(self.end().time_zone().clone()).ok()?)?)
+        self.position(quarter(&noon.to_zoned_datetime(self.end().time_zone().clone()).ok()?)?)
     }
 
     /// The date on which each interval begins, in the calendar's time zone.
@@ -184,7 +189,7 @@ impl Calendar {
     }
 }
 
-fn quarter(moment: &Zoned) -> Option<Quarter> {
+fn quarter(moment: &ZonedDateTime) -> Option<Quarter> {
     UnixMs::new(moment.timestamp().as_millisecond()).ok().map(Quarter::of)
 }
 

@@ -110,7 +110,7 @@ mod tests {
 
     use std::collections::BTreeSet;
 
-    use jiff::{Timestamp, Zoned};
+    use jiff::{Timestamp, ZonedDateTime};
 
     use super::*;
     use crate::domain::statistics::calendar::Interval;
@@ -165,7 +165,8 @@ mod tests {
                 let zone = time_zone::find(zone).unwrap();
                 let calendar = Calendar::new(&zone, "2026-10-27".parse().unwrap(), days, interval).unwrap();
                 let figures = Figures::new(&calendar, &history);
-                let bounds: Vec<_> = calendar.starts().iter().chain([calendar.end()]).map(Zoned::timestamp).collect();
+                let bounds: Vec<_> =
+                    calendar.starts().iter().chain([calendar.end()]).map(ZonedDateTime::timestamp).collect();
                 let row = |pair: &[Timestamp]| {
                     let [own, until, before] = [(pair[0], pair[1]), (bounds[0], pair[1]), (bounds[0], pair[0])]
                         .map(|(from, to)| counted(&clicks, from, to));
