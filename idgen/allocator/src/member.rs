@@ -130,7 +130,6 @@ impl AllocatorMember {
                 None
             },
             may_found_again: self.may_found_again(),
-            has_pools: true,
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             label: self.group().and_then(|group| group.label()),
             leader_priority: self.group().map_or(0, |group| group.leader_priority()),
@@ -142,7 +141,7 @@ impl AllocatorMember {
             cannot_call: self.group().and_then(|group| group.cannot_call()),
             is_one_way: self.group().is_some_and(|group| group.is_one_way()),
             healthy_peers: self.group().map(|group| group.healthy_peers()).unwrap_or_default(),
-            entry_version: Some(ENTRY_VERSION),
+            entry_version: ENTRY_VERSION,
             clock_ms: Some(self.options.group.clock.unix_ms()),
             recovery_state: self.group().map(|group| group.recovery_state()).unwrap_or_default(),
             position: self.group().and_then(|group| group.state().recent_entries().last()),

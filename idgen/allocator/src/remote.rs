@@ -37,10 +37,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::attempts::{ATTEMPT_TIMEOUT, Retry};
 use self::endpoints::Endpoints;
-use self::error::{NoAnswer, RemoteError};
+use self::error::RemoteError;
 use self::seen::Seen;
 use super::audit;
-use super::channel::{CallError, Channel};
+use super::channel::Channel;
 use super::codec::{decode_record, encode_record};
 use super::recent_entries::Progress;
 use super::rpc::{
@@ -50,7 +50,7 @@ use super::rpc::{
 use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, Listed,
-    MemberChange, MemberError, NamespaceReport, Witnesses, namespace_in_status,
+    MemberChange, MemberError, NamespaceReport, Witnesses,
 };
 use crate::ports::error_chain::Chain;
 use crate::witnesses::{Seal, Tokens};
@@ -101,8 +101,6 @@ pub struct RemoteAllocator {
     prepared: OnceCell<()>,
     /// The result of the last check by [`RemoteAllocator::watch`].
     availability: Mutex<Result<(), String>>,
-    /// When a member last turned out to be too old for several commands in one call.
-    batch_refused: Mutex<Option<Instant>>,
     is_rejected: AtomicBool,
     was_reached: AtomicBool,
     /// Whether the allocators accept this newly started node: see [`Availability::admission`].
@@ -128,7 +126,6 @@ impl RemoteAllocator {
             prepared: OnceCell::new(),
             round_trip: connections.round_trip,
             availability: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
-            batch_refused: Mutex::new(None),
             is_rejected: AtomicBool::new(false),
             was_reached: AtomicBool::new(false),
             admission: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
@@ -190,16 +187,9 @@ impl RemoteAllocator {
         }
     }
 
-    /// Sends a query that older versions don't support. `None` if the member doesn't know the call.
-    async fn ask_if_known<T: DeserializeOwned>(
-        &self,
-        path: &'static str,
-        question: Bytes,
-    ) -> Result<Option<T>, CoordinationError> {
-        match self.ask(path, question, self.status_patience()).await {
-            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => Ok(None),
-            answer => serde_json::from_slice(&answer?).map(Some).map_err(unreadable),
-        }
+    /// Sends a query whose answer is JSON.
+    async fn query<T: DeserializeOwned>(&self, path: &'static str, question: Bytes) -> Result<T, CoordinationError> {
+        serde_json::from_slice(&self.ask(path, question, self.status_patience()).await?).map_err(unreadable)
     }
 
     fn status_patience(&self) -> Duration {
@@ -269,7 +259,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn revoked_floors(&self) -> Result<RevokedFloors, CoordinationError> {
-        Ok(self.ask_if_known(path::FLOORS, Bytes::new()).await?.unwrap_or_default())
+        self.query(path::FLOORS, Bytes::new()).await
     }
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
@@ -294,21 +284,12 @@ impl Allocator for RemoteAllocator {
     async fn replace(&self, old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
         // This learns the leader's progress. With an outdated one, the first attempt would be refused.
         let _ = self.ask(path::LEADER, Bytes::new(), ATTEMPT_TIMEOUT).await;
-        let replacement = Replacement { old, new };
-        match self.ask(path::REPLACE, encoded(&replacement), self.patience).await {
-            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), may_have_worked }) => {
-                let unknown = |error| CoordinationError::OutcomeUnknown { source: Box::new(error) };
-                self.submit(replacement.new.into())
-                    .await
-                    .map_err(|error| if may_have_worked { unknown(error) } else { error })
-            }
-            answer => Reply::decode(&answer?).map_err(unreadable),
-        }
+        let answer = self.ask(path::REPLACE, encoded(&Replacement { old, new }), self.patience).await?;
+        Reply::decode(&answer).map_err(unreadable)
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        let answer = self.ask(path::STATUS, Bytes::new(), self.status_patience()).await?;
-        serde_json::from_slice(&answer).map_err(unreadable)
+        self.query(path::STATUS, Bytes::new()).await
     }
 
     async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
@@ -326,22 +307,15 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
-        match self.ask_if_known(path::NAMESPACE, encoded(name)).await? {
-            Some(report) => Ok(report),
-            None => namespace_in_status(self, name).await,
-        }
+        self.query(path::NAMESPACE, encoded(name)).await
     }
 
     async fn current_namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
-        match self.ask_if_known(path::CURRENT_NAMESPACE, encoded(name)).await? {
-            Some(report) => Ok(report),
-            None => namespace_in_status(self, name).await,
-        }
+        self.query(path::CURRENT_NAMESPACE, encoded(name)).await
     }
 
     async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
-        // If the member is too old to know this call, the group can't have any patterns such as `tickets.*`.
-        Ok(self.ask_if_known(path::PATTERN, encoded(name)).await?.flatten())
+        self.query(path::PATTERN, encoded(name)).await
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {
@@ -357,18 +331,11 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
-        if let Some(pools) = self.ask_if_known(path::POOLS, Bytes::new()).await? {
-            return Ok(pools);
-        }
-        // Older members have the pools only in their status, which also lists all namespaces.
-        let answer = self.ask(path::STATUS, Bytes::new(), self.status_patience()).await?;
-        let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
-        Ok(worker_pools.unwrap_or_default())
+        self.query(path::POOLS, Bytes::new()).await
     }
 
     async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
-        let answer = self.ask(path::LEASES, encoded(pool), self.status_patience()).await?;
-        serde_json::from_slice(&answer).map_err(unreadable)
+        self.query(path::LEASES, encoded(pool)).await
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {
@@ -382,9 +349,8 @@ impl Allocator for RemoteAllocator {
         namespace: &NamespaceName,
         count: usize,
         only_live: bool,
-    ) -> Result<Option<Vec<GrantRecord>>, CoordinationError> {
-        self.ask_if_known(path::GRANTS, encoded(&GrantsRequest { namespace: namespace.clone(), count, only_live }))
-            .await
+    ) -> Result<Vec<GrantRecord>, CoordinationError> {
+        self.query(path::GRANTS, encoded(&GrantsRequest { namespace: namespace.clone(), count, only_live })).await
     }
 
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {

@@ -86,11 +86,8 @@ pub(crate) struct Hello {
     /// Whether it has a bootstrap flag and no `cluster.id`.
     #[serde(default)]
     pub(crate) may_found_again: bool,
-    /// Whether the node's version can read the commands for pools of worker IDs.
-    #[serde(default)]
-    pub(crate) has_pools: bool,
-    /// The newest version of log entries that the node can read. Not sent by versions before 7.
-    pub(crate) entry_version: Option<u8>,
+    /// The newest version of log entries that the node can read.
+    pub(crate) entry_version: u8,
     /// The node's wall clock, in Unix milliseconds. Not sent by older versions.
     pub(crate) clock_ms: Option<u64>,
     /// The free space on the node's disk. Not sent by older versions.
@@ -154,9 +151,9 @@ pub(crate) struct LogEnd {
 }
 
 impl Hello {
-    /// Whether the node can read log entries of this version. Only meaningful for version 6 and later.
-    pub(crate) fn reads(&self, entry_version: u8) -> bool {
-        self.entry_version.or(self.has_pools.then_some(6)) >= Some(entry_version)
+    /// Whether the node can read log entries of this version.
+    pub(crate) const fn reads(&self, entry_version: u8) -> bool {
+        self.entry_version >= entry_version
     }
 }
 

@@ -84,7 +84,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
 
     /// Writes the `new` value of a setting, if it still has the `old` one. Otherwise the reply is
     /// [`SettingChanged`](stint_idgen::allocator::Refusal::SettingChanged), with the value to try again from. Unlike
-    /// [`Self::submit`], this never undoes another change, unless a member of an older version handles the call.
+    /// [`Self::submit`], this never undoes another change.
     ///
     /// # Errors
     /// [`CoordinationError`]
@@ -106,8 +106,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         Ok((self.status().await?, Condition::default()))
     }
 
-    /// Like [`Self::status_and_condition`], but cheaper, because it lists only the selected namespaces. A member of an
-    /// older version lists all namespaces.
+    /// Like [`Self::status_and_condition`], but cheaper, because it lists only the selected namespaces.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -129,7 +128,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// # Errors
     /// [`CoordinationError`] if no member responds.
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
-        namespace_in_status(self, name).await
+        let (status, condition) = self.status_and_condition().await?;
+        Ok(status.namespaces.into_iter().find(|known| known.name == *name).map(|known| condition.report(known)))
     }
 
     /// Like [`Self::namespace`], but with every change that was confirmed before this call. A change must begin with
@@ -164,8 +164,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         export.members.clone()
     }
 
-    /// The pools of worker IDs and the epoch, as known to the member that responds. A version without pools lists
-    /// none, not even `snowflake`.
+    /// The pools of worker IDs and the epoch, as known to the member that responds.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -177,7 +176,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// pool.
     ///
     /// # Errors
-    /// [`CoordinationError`] if no member responds whose version lists leases.
+    /// [`CoordinationError`] if no member responds.
     async fn pool_leases(&self, _pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
         Err(CoordinationError::unavailable("this allocator doesn't list leases"))
     }
@@ -189,7 +188,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError>;
 
     /// The latest grants of a namespace, or its latest live ones: `count` of them, but at most 1,000. The latest comes
-    /// first. `None` if the member that responds is too old to list them.
+    /// first.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -198,8 +197,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         _namespace: &NamespaceName,
         _count: usize,
         _only_live: bool,
-    ) -> Result<Option<Vec<GrantRecord>>, CoordinationError> {
-        Ok(None)
+    ) -> Result<Vec<GrantRecord>, CoordinationError> {
+        Ok(Vec::new())
     }
 
     /// The available audit records after log index `after`, oldest first. With `follow`, the stream continues with new
@@ -261,16 +260,6 @@ impl Listed {
             Self::Refusing => state.namespaces().filter(may_refuse).map(status).collect(),
         }
     }
-}
-
-/// Finds a namespace in the whole status.
-#[doc(hidden)]
-pub async fn namespace_in_status(
-    allocator: &(impl Allocator + ?Sized),
-    name: &NamespaceName,
-) -> Result<Option<NamespaceReport>, CoordinationError> {
-    let (status, condition) = allocator.status_and_condition().await?;
-    Ok(status.namespaces.into_iter().find(|known| known.name == *name).map(|known| condition.report(known)))
 }
 
 /// Whether new IDs are available.

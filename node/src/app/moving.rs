@@ -143,9 +143,8 @@ impl Move<'_> {
         let mut notes = Vec::new();
         if let Some(allocators) = &fleet.allocators {
             fleet.database.begin_step().await?;
-            let as_new = namespaces::can_create_as_new(&**allocators).await;
-            notes.extend(namespaces::transfer(&copy.namespaces, &**allocators, as_new).await?);
-            notes.extend(patterns::transfer(&copy.patterns, &**allocators, as_new).await?);
+            notes.extend(namespaces::transfer(&copy.namespaces, &**allocators).await?);
+            notes.extend(patterns::transfer(&copy.patterns, &**allocators).await?);
             notes.extend(pools::transfer(&copy.pools, &**allocators, &*self.entropy).await?);
             fleet.database.commit().await?;
             (self.say)("moved the namespaces and the pools of worker IDs");
@@ -215,10 +214,6 @@ impl Fleet {
             return Ok(());
         };
         namespaces::check_unused(&**allocators, !recorded.is_empty()).await?;
-        let has_compact = copy.patterns.iter().any(|it| it.compact) || copy.namespaces.iter().any(|it| it.compact);
-        if has_compact || !copy.patterns.is_empty() || copy.namespaces.iter().any(|it| it.shape.is_some()) {
-            namespaces::check_version(&**allocators, has_compact).await?;
-        }
         pools::check_unused(&copy.pools, &**allocators).await
     }
 }

@@ -11,7 +11,6 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::Group;
 use super::leader::POLL_INTERVAL;
 use super::proposer::Precondition;
-use crate::channel::CallError;
 use crate::codec::encode_record;
 use crate::ports::coordination::CoordinationError;
 use crate::recent_entries::Progress;
@@ -76,10 +75,7 @@ impl Group {
     ) -> Outcome {
         let within = self.proposer.submit_timeout;
         if may_forward && let Some(asked) = self.ask_leader(path::REPLACE, seen, encode_record(&change), within).await {
-            return match asked {
-                Err(CallError::NoSuchCall { .. }) => self.submit_after(seen, change.new.into()).await,
-                answer => outcome_in(&answer?),
-            };
+            return outcome_in(&asked?);
         }
         self.check_for_rollback(seen).await.map_err(CoordinationError::unavailable)?;
         let precondition = Precondition { value: change.old, seen: seen.map(|seen| seen.position) };

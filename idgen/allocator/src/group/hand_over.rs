@@ -127,7 +127,8 @@ mod tests {
         let (leader, own) = (1, 2);
         let counts = |uptime_s, peers: &[NodeId]| {
             let uptime = Duration::from_secs(uptime_s);
-            let hello = json!({ "node_id": 3, "incarnation": "", "uptime": uptime, "healthy_peers": peers });
+            let hello = json!({ "node_id": 3, "incarnation": "", "entry_version": 10, "uptime": uptime,
+                "healthy_peers": peers });
             is_cut_off(&serde_json::from_value(hello).unwrap(), leader, own, CURRENT_FOR)
         };
         assert!(counts(3, &[own]));

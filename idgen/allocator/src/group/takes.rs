@@ -1,11 +1,9 @@
-//! Answers the requests for ordered IDs that a node has sent together.
+//! Answers the commands that a node has sent together.
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
-use stint_idgen::allocator::{Command, Reply};
+use stint_idgen::allocator::Reply;
 
 use super::Group;
-use crate::channel::CallError;
 use crate::ports::coordination::CoordinationError;
 use crate::recent_entries::Progress;
 use crate::rpc::{Refusal, batch, path};
@@ -17,35 +15,23 @@ impl Group {
         self.proposer.windows.lock().largest = largest;
     }
 
-    /// Answers a [`batch`], or forwards it. Also returns the leader's progress. `None` if the leader is too old.
+    /// Answers a [`batch`], or forwards it. Also returns the leader's progress.
     pub(crate) async fn answer_batch(
         &self,
         seen: Option<Progress>,
         body: &[u8],
         may_forward: bool,
-    ) -> Result<Option<(Bytes, Option<Progress>)>, Refusal> {
+    ) -> Result<(Bytes, Option<Progress>), Refusal> {
         if may_forward
             && let Some(asked) = self.ask_leader(path::TAKE, seen, body.to_vec(), self.proposer.submit_timeout).await
         {
-            return match asked {
-                Ok(answer) => Ok(Some((answer.body().clone(), Progress::of_headers(answer.headers())))),
-                Err(CallError::NoSuchCall { .. }) => Ok(None),
-                Err(error) => Err(CoordinationError::from(error).into()),
-            };
+            let answer = asked.map_err(CoordinationError::from)?;
+            return Ok((answer.body().clone(), Progress::of_headers(answer.headers())));
         }
         let commands = batch::decode_commands(body).map_err(Refusal::unreadable)?;
         self.check_for_rollback(seen).await.map_err(CoordinationError::unavailable)?;
-        let replies = self.propose_together(commands).await?;
-        Ok(Some((batch::encode(&replies, Reply::encode), self.progress())))
-    }
-
-    async fn propose_together(&self, commands: Vec<Command>) -> Result<Vec<Reply>, CoordinationError> {
         self.check_takes_part().map_err(|refusal| CoordinationError::unavailable(refusal.message))?;
-        if commands.iter().all(|command| self.is_known_to_all(command.entry_version())) {
-            return Ok(self.proposer.propose_all(commands).await?);
-        }
-        // A restore has lost the kind of namespace that a command is for, so each needs its own check of versions.
-        let replies = try_join_all(commands.into_iter().map(|command| self.propose(command))).await;
-        replies.map_err(|error| CoordinationError::OutcomeUnknown { source: Box::new(error) })
+        let replies = self.proposer.propose_all(commands).await.map_err(CoordinationError::from)?;
+        Ok((batch::encode(&replies, Reply::encode), self.progress()))
     }
 }

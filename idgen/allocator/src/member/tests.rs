@@ -163,19 +163,20 @@ async fn without_a_quorum_commands_fail_and_after_its_return_they_succeed() {
 }
 
 #[tokio::test]
-async fn only_the_first_command_for_pools_needs_every_member() {
+async fn only_the_first_command_of_a_newer_format_needs_every_member() {
     let mut cluster = TestCluster::found(3).await;
     let holder = cluster.holder();
-    let epoch = |unix_ms| Command::MoveEpoch { epoch: Epoch::new(unix_ms).unwrap() };
     let answer = async |command: Command| wait_for("a reply", async || holder.submit(command.clone()).await.ok()).await;
+    let is_accepted = async || !matches!(answer(Command::NoteExport).await, Reply::Refused(_));
     cluster.stop_node(3).await;
     cluster.wait_for_leader().await;
-    assert_eq!(answer(epoch(1_420_070_400_000)).await, Reply::Refused(Refusal::MemberLacksPools(3)));
+    assert_eq!(answer(Command::NoteExport).await, Reply::Refused(Refusal::MemberIsOlder(3)));
+    assert_eq!(answer(Command::MoveEpoch { epoch: Epoch::new(1_420_070_400_000).unwrap() }).await, Reply::EpochMoved);
     cluster.start_node(3, false);
-    wait_for("the move", async || (answer(epoch(1_420_070_400_000)).await == Reply::EpochMoved).then_some(())).await;
+    wait_for("the note", async || is_accepted().await.then_some(())).await;
     let follower = cluster.leader().await % 3 + 1;
     cluster.stop_node(follower).await;
-    assert_eq!(answer(epoch(1_288_834_974_657)).await, Reply::EpochMoved);
+    assert!(is_accepted().await);
     cluster.stop().await;
 }
 

@@ -24,19 +24,6 @@ use crate::rpc::{LEADERLESS, RefusalKind, path};
 
 /// The timeout of a call to one member. It is extended while the member confirms that it has a leader.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
-/// The calls that older members don't know. If a member answers 404, the caller uses a fallback instead of trying the
-/// next member.
-const NEWER_CALLS: [&str; 8] = [
-    path::FLOORS,
-    path::GRANTS,
-    path::NAMESPACE,
-    path::CURRENT_NAMESPACE,
-    path::PATTERN,
-    path::POOLS,
-    path::REPLACE,
-    path::TAKE,
-];
-
 /// If a member reports an unknown outcome after this time, the cause is a slow commit: a failover would be faster.
 const SLOW_COMMIT: Duration = Duration::from_secs(2);
 
@@ -87,12 +74,6 @@ impl RemoteAllocator {
                 let seen = self.seen.progress();
                 let began = Instant::now();
                 match self.attempt(&channel, path, seen, body.clone(), (retry, deadline)).await {
-                    // The member, or the leader to which it has forwarded the call, runs an older version. Retrying
-                    // could fail until the upgrade is complete, whereas the caller has a fallback that all versions
-                    // know.
-                    Err(error @ CallError::NoSuchCall { .. }) if NEWER_CALLS.contains(&path) => {
-                        return Err(NoAnswer { error: error.into(), may_have_worked });
-                    }
                     // The leader has waited for the commit in vain, so the entry is probably still in its log, and will
                     // be committed when the disks respond. A retry would take further IDs, and each lost answer is a
                     // gap in a compact namespace.

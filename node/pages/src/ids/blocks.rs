@@ -126,8 +126,7 @@ impl Blocks {
         };
         Ok(match lists {
             None => Self::Missing("The allocators don’t answer."),
-            Some((None, _) | (_, None)) => Self::Missing("The allocators list blocks once they are upgraded."),
-            Some((Some(latest), Some(live))) if !latest.is_empty() => {
+            Some((latest, live)) if !latest.is_empty() => {
                 Self::Shown(Picture::new(latest, live, own, api.clock.unix_ms()))
             }
             _ if namespace.paused || !is_current => Self::Missing("No block is known."),

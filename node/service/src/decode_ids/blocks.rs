@@ -30,14 +30,14 @@ pub fn hides_counters(namespace: &NamespaceReport) -> bool {
 }
 
 impl DecodeIds {
-    /// At most `count` blocks, the latest first. `None` if the allocators are too old to list blocks.
+    /// At most `count` blocks, the latest first.
     pub async fn latest_blocks(
         &self,
         sender: &Identity,
         namespace: &NamespaceReport,
         count: usize,
         only_live: bool,
-    ) -> Result<Option<Vec<Block>>, DecodeError> {
+    ) -> Result<Vec<Block>, DecodeError> {
         let (name, spec) = (&namespace.status.name, &namespace.status.spec);
         sender.check(name)?;
         if hides_counters(namespace) && !sender.caller.scopes.allow(Scope::Admin) {
@@ -46,6 +46,6 @@ impl DecodeIds {
         // A grant lies outside the settings only if `max` was raised after they were read.
         let block = |grant: GrantRecord| Some(Block { run: IdRun::of_counters(spec, grant.range)?, grant });
         let grants = self.allocator.latest_grants(name, count, only_live).await?;
-        Ok(grants.map(|grants| grants.into_iter().filter_map(block).collect()))
+        Ok(grants.into_iter().filter_map(block).collect())
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use stint_id_sources::raft::links_spec;
-use stint_idgen::allocator::{Command, Creation, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
+use stint_idgen::allocator::{Command, Creation, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Reply, Shape};
 use stint_model::ports::coordination::{Allocator, NamespaceReport, NamespaceStatus};
 
 use super::submit;
@@ -38,35 +38,11 @@ pub(super) async fn check_unused(allocators: &dyn Allocator, knows_database: boo
     Ok(())
 }
 
-/// Refuses allocators that are too old for patterns, and for periodic, scrambled and compact namespaces.
-pub(super) async fn check_version(allocators: &dyn Allocator, has_compact: bool) -> anyhow::Result<()> {
-    const UPGRADE: &str =
-        "the directory has patterns, or periodic, scrambled or compact namespaces: upgrade all allocators";
-    // Neither command changes anything, because `links` isn't compact and has no pattern.
-    let name = NamespaceName::links();
-    let probe =
-        if has_compact { Command::TakeCompact { namespace: name, count: 1 } } else { Command::BeginNamespace { name } };
-    match allocators.submit(probe).await.context(UPGRADE)? {
-        Reply::Refused(refusal @ Refusal::MemberIsOlder(_)) => Err(refusal).context(UPGRADE),
-        _ => Ok(()),
-    }
-}
-
-/// Whether the allocators can be told that a namespace never existed there. Otherwise, allocators that were once
-/// restored from a backup would skip IDs in each new namespace, and pause those that are too small for that.
-pub(super) async fn can_create_as_new(allocators: &dyn Allocator) -> bool {
-    let links = Creation::Counter { name: NamespaceName::links(), spec: links_spec(), ordered: false };
-    matches!(allocators.submit(links.request(true)).await, Ok(Reply::Namespace { .. }))
-}
-
 /// Moves the namespaces and checks the result. Returns what the operator should know.
-pub(super) async fn transfer(
-    source: &[NamespaceReport],
-    allocators: &dyn Allocator,
-    as_new: bool,
-) -> anyhow::Result<Vec<String>> {
+pub(super) async fn transfer(source: &[NamespaceReport], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
     for namespace in source {
-        submit(allocators, creation(namespace).request(as_new)).await?;
+        // Allocators that were once restored would otherwise skip IDs in the namespace, or pause it.
+        submit(allocators, creation(namespace).request(true)).await?;
         let name = &namespace.status.name;
         if namespace.paused {
             submit(allocators, Command::Pause { namespace: name.clone() }).await?;

@@ -12,11 +12,7 @@ use stint_service::patterns::PatternReport;
 use super::submit;
 
 /// Moves the patterns and checks the result. Returns what the operator should know.
-pub(super) async fn transfer(
-    source: &[PatternReport],
-    allocators: &dyn Allocator,
-    as_new: bool,
-) -> anyhow::Result<Vec<String>> {
+pub(super) async fn transfer(source: &[PatternReport], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
     let mut notes = Vec::new();
     for PatternReport { status: pattern, compact } in source {
         let PatternStatus { ref prefix, spec, ordered, floor, paused, max_namespaces, .. } = *pattern;
@@ -25,7 +21,7 @@ pub(super) async fn transfer(
         } else {
             Creation::Pattern { prefix: prefix.clone(), spec, ordered, max_namespaces: 0 }
         };
-        submit(allocators, creation.request(as_new)).await?;
+        submit(allocators, creation.request(true)).await?;
         act(allocators, pattern, PatternAction::RaiseFloor(floor)).await?;
         if paused {
             act(allocators, pattern, PatternAction::Pause).await?;

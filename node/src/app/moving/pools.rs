@@ -99,7 +99,6 @@ pub(super) async fn transfer(
     allocators: &dyn Allocator,
     entropy: &dyn Entropy,
 ) -> anyhow::Result<Option<String>> {
-    // Allocators of older versions can't read these commands, so they are sent only if they are needed.
     if source.epoch != Epoch::default() {
         submit(allocators, Command::MoveEpoch { epoch: source.epoch }).await?;
     }

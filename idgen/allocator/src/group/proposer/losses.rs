@@ -56,9 +56,8 @@ impl Proposer {
         self.append(self.stamp(false)?, vec![command]).await
     }
 
-    /// After a loss of log entries, rewrites commands that create namespaces as [`Command::Create`], even if an older
-    /// node sent them. That command pauses a namespace that can't skip the IDs it may have issued before the loss.
-    /// Without a loss, or while a member is too old, uses the older commands, so that all members can read the log.
+    /// After a loss of log entries, rewrites commands that create namespaces as [`Command::Create`].
+    /// That command pauses a namespace that can't skip the IDs it may have issued before the loss.
     pub(super) fn guard_creations(&self, commands: &mut [Command]) {
         let mut follows_loss = false;
         for command in commands {
@@ -68,9 +67,7 @@ impl Proposer {
             );
             let Some((creation, never_existed)) = command.creation() else { continue };
             follows_loss |= self.state.read(|replica| replica.state.restored_at_ms()) > 0;
-            let guarded = Command::Create { creation: creation.clone(), never_existed };
-            let is_readable = !self.poller.knows_older_than(guarded.entry_version());
-            *command = if follows_loss && is_readable { guarded } else { creation.into() };
+            *command = if follows_loss { Command::Create { creation, never_existed } } else { creation.into() };
         }
     }
 
@@ -131,9 +128,8 @@ impl Proposer {
         };
         // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
         // down: if that member runs an older version, it needs an upgrade to catch up.
-        let oldest = if loss == Loss::Copy { Command::Restore } else { Command::Repair };
-        let mut newer = [Command::RecoverFrom { loss, witness }, Command::Recover(loss)].into_iter();
-        newer.find(|command| !self.poller.knows_older_than(command.entry_version())).unwrap_or(oldest)
+        let command = Command::RecoverFrom { loss, witness };
+        if self.poller.knows_older_than(command.entry_version()) { Command::Recover(loss) } else { command }
     }
 
     /// Whether grants may be missing from the log, because all members were down and may have been restored with older

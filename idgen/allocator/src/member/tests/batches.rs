@@ -11,12 +11,12 @@ use hyper::body::Incoming;
 use hyper::server::conn::http2::Builder;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, Refusal, Reply};
+use stint_idgen::allocator::{Command, GrantId, HolderId, Refusal, Reply};
 
 use super::cluster::TestCluster;
 use crate::ports::coordination::Allocator;
 use crate::remote::{RemoteAllocator, RemoteOptions};
-use crate::rpc::path;
+use crate::rpc::{batch, path};
 use crate::testing::{create_orders, first, links, orders, take};
 use crate::transport::{Connections, TcpDialer};
 
@@ -36,35 +36,34 @@ async fn each_command_gets_its_own_reply_through_any_member() {
 }
 
 #[tokio::test]
-async fn compact_commands_have_their_own_call_and_an_older_member_gets_one_for_each_command() {
+async fn returns_share_a_call_and_compact_commands_have_their_own() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (addresses, paths) = (vec![listener.local_addr().unwrap().to_string()], Mutex::new(Vec::new()));
     let service = hyper::service::service_fn(|call: Request<Incoming>| {
         paths.lock().push(call.uri().path().to_owned());
-        let response = Response::builder().status(if call.uri().path() == path::SUBMIT { 200 } else { 404 });
-        std::future::ready(Ok::<_, Infallible>(response.body(Full::<Bytes>::from(Reply::Skipped.encode())).unwrap()))
+        let replies = batch::encode(&[Reply::Skipped, Reply::Skipped], Reply::encode);
+        std::future::ready(Ok::<_, Infallible>(Response::new(Full::<Bytes>::from(replies))))
     });
     let serve_one = async || {
         let stream = TokioIo::new(listener.accept().await.unwrap().0);
         Builder::new(TokioExecutor::new()).serve_connection(stream, service).await
     };
     // Large calls have their own connection.
-    let older_member = async { tokio::join!(serve_one(), serve_one()) };
+    let member = async { tokio::join!(serve_one(), serve_one()) };
     let options = RemoteOptions { addresses, secret: None, cluster_id: None, patience: Duration::from_secs(30) };
     let connections = Connections::with_round_trip(Duration::from_secs(1));
     let node = RemoteAllocator::new(options, &(Arc::new(TcpDialer) as _), &connections);
     let compact = Command::TakeCompact { namespace: orders(), count: 1 };
     let asking = async {
-        for _ in 0..2 {
-            let replies = node.submit_all(vec![take(1), take(2), compact.clone(), compact.clone()]).await;
-            assert_eq!(replies.into_iter().flatten().count(), 4);
+        let returned = |grant| Command::Return { holder: HolderId(1), grant: GrantId(grant), used_to: 0 };
+        for commands in [vec![take(1), take(2), compact.clone(), compact.clone()], vec![returned(1), returned(2)]] {
+            assert!(node.submit_all(commands).await.iter().all(Result::is_ok));
         }
-        assert_eq!(node.latest_grants(&orders(), 1, false).await.unwrap(), None, "an older member lists no grants");
     };
     tokio::select! {
         () = asking => {}
-        ended = older_member => panic!("{ended:?}"),
+        ended = member => panic!("{ended:?}"),
     }
     let calls = |path: &str| paths.lock().iter().filter(|called| *called == path).count();
-    assert_eq!([calls(path::TAKE), calls(path::SUBMIT)], [2, 8]);
+    assert_eq!([calls(path::TAKE), calls(path::SUBMIT)], [3, 0]);
 }

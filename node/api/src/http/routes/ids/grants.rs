@@ -11,7 +11,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::decode::GrantBody;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
-use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Query, page_size};
 use crate::http::routes::namespaces::named;
 use crate::http::state::IdApi;
@@ -62,6 +62,5 @@ pub(crate) async fn list_grants(
     let (sender, name, limit) = (authenticated.permit::<UseIds>()?, named(name)?, page_size(params.limit)?);
     let namespace = api.namespaces.get(&sender, &name).await?;
     let blocks = api.decode.latest_blocks(&sender, &namespace, limit, params.only_live == Some(true)).await?;
-    let too_old = || Problem::new(ProblemKind::Unavailable, "the allocators are too old to list grants; upgrade them");
-    Ok(Json(ListGrantsResponse { grants: blocks.ok_or_else(too_old)?.into_iter().map(GrantBody::new).collect() }))
+    Ok(Json(ListGrantsResponse { grants: blocks.into_iter().map(GrantBody::new).collect() }))
 }
