@@ -2,12 +2,10 @@
 //!
 //! The nodes read the stream as one consumer group, so Redis gives each entry to one node, and lists it as *pending*
 //! until that node acknowledges it. A node reads some entries, appends their chunks to the queue, and removes the
-//! entries after the commit. If an entry stays pending for `claim_after`, any node claims it and does the same. A chunk
-//! that is too large for one transaction is appended in subchunks.
+//! entries after the commit. If an entry stays pending for `claim_after`, any node claims it and does the same.
 //!
-//! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or subchunk is
-//! recognized by its number. So a node may die or forget an entry at any moment: it stays in the stream, and a node
-//! takes it over.
+//! **Invariant: an entry is removed only after its chunk is committed**, and a repeated chunk is recognized by its
+//! number. So a node may die or forget an entry at any moment: it stays in the stream, and a node takes it over.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -28,7 +26,6 @@ use tokio_util::sync::CancellationToken;
 use super::ClickOptions;
 use super::entry::{Unreadable, decode};
 use super::redis_stream::{ClickStream, Entry};
-use super::subchunks::{MAX_COST, cost_of_chunk, mark, subchunks};
 use super::writer::{WriteError, Writer};
 
 /// How often a node without the counting lease reads the stream, in case the lease holder can't reach Redis. Normally
@@ -63,8 +60,8 @@ pub(super) struct Consumer {
     packed: VecDeque<Entry>,
     /// Whether the last read got as many entries as it asked for.
     was_read_full: bool,
-    /// The stream entries that are being written to the database, by entry ID.
-    open: HashMap<String, OpenEntry>,
+    /// The IDs of the stream entries that are being written to the database, each with the time when that began.
+    open: HashMap<String, Instant>,
     group_created: bool,
     claim_cursor: String,
     /// The cursor for rereading this consumer's pending entries. Set after a failed read, because Redis may have
@@ -73,12 +70,6 @@ pub(super) struct Consumer {
     next_claim: Instant,
     next_check: Instant,
     failing: bool,
-}
-
-#[derive(Debug)]
-struct OpenEntry {
-    chunks_left: usize,
-    since: Instant,
 }
 
 /// Entries that can be removed from the stream.
@@ -190,7 +181,7 @@ impl Consumer {
     fn release_failed(&mut self) {
         let before = self.open.len();
         for id in self.writer.failed() {
-            if self.open.get(id).is_some_and(|entry| entry.since.elapsed() >= self.options.claim_after) {
+            if self.open.get(id).is_some_and(|since| since.elapsed() >= self.options.claim_after) {
                 self.open.remove(id);
             }
         }
@@ -270,15 +261,12 @@ impl Consumer {
         {
             // `XAUTOCLAIM` can return entries that this node is already writing.
             if !self.open.contains_key(&entry.id) {
-                self.unpack(entry, finished).await?;
+                self.unpack(entry, finished);
             }
         }
         let written = self.writer.write().await?;
         for id in &written {
-            let Some(entry) = self.open.get_mut(id) else { continue };
-            entry.chunks_left -= 1;
-            if entry.chunks_left == 0 {
-                self.open.remove(id);
+            if self.open.remove(id).is_some() {
                 finished.consumed += 1;
                 finished.ids.push(id.clone());
             }
@@ -288,26 +276,17 @@ impl Consumer {
 
     /// Decodes a stream entry, and queues its clicks for the database. If it has nothing to count, adds it to
     /// `finished`.
-    async fn unpack(&mut self, entry: Entry, finished: &mut Finished) -> Result<(), WriteError> {
+    fn unpack(&mut self, entry: Entry, finished: &mut Finished) {
         let Some(now) = self.clock.agreed() else {
             // Without the database's time, this node can't tell whether the entry is stale. It stays in the stream.
-            return Ok(());
+            return;
         };
         match judge(&entry, now) {
-            Verdict::Leave => return Ok(()),
+            Verdict::Leave => return,
             Verdict::Settled => {}
-            Verdict::Count(chunk) if cost_of_chunk(&chunk) <= MAX_COST => {
-                self.open_entry(&entry, vec![chunk]);
-                return Ok(());
-            }
             Verdict::Count(chunk) => {
-                // Subchunks have IDs of their own, so the database wouldn't recognize them as repeats if the chunk was
-                // already appended whole. It therefore first records which of the two ways this chunk takes.
-                if self.writer.divide(chunk.id, mark(chunk.id)).await? {
-                    self.open_entry(&entry, subchunks(chunk));
-                    return Ok(());
-                }
-                finished.consumed += 1;
+                self.open.insert(entry.id.clone(), Instant::now());
+                return self.writer.push(entry.id, chunk);
             }
             Verdict::Damaged => {
                 finished.damaged += 1;
@@ -319,14 +298,6 @@ impl Consumer {
             }
         }
         finished.ids.push(entry.id);
-        Ok(())
-    }
-
-    fn open_entry(&mut self, entry: &Entry, chunks: Vec<ClickChunk>) {
-        self.open.insert(entry.id.clone(), OpenEntry { chunks_left: chunks.len(), since: Instant::now() });
-        for chunk in chunks {
-            self.writer.push(entry.id.clone(), chunk);
-        }
     }
 
     async fn settle(&self, Finished { ids, aside, consumed, damaged, stale }: Finished) -> Result<(), RedisError> {

@@ -30,7 +30,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::plan::{Plan, Speed, pause_after};
-use super::subchunks::MAX_COST;
+use super::chunks::MAX_COST;
 use super::writer::{WriteError, in_time, with_extra_time};
 
 /// How long the counting lease lasts unless it is renewed. If its holder is killed, another node takes over after this

@@ -11,6 +11,7 @@
 
 mod agent;
 mod aggregator;
+mod chunks;
 mod cleanup;
 mod collector;
 mod consumer;
@@ -21,7 +22,6 @@ mod origin;
 mod redis_stream;
 mod salts;
 mod sender;
-mod subchunks;
 mod transit;
 mod watcher;
 mod writer;

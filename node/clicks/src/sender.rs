@@ -19,10 +19,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::ClickOptions;
 use super::aggregator::ClickAggregator;
+use super::chunks::{MAX_COST, divide};
 use super::collector::Collector;
 use super::entry::encode;
 use super::redis_stream::ClickStream;
-use super::subchunks::{MAX_COST, divide};
 use super::writer::Writer;
 
 /// The backoff after Redis has failed. Meanwhile, clicks go straight to the database.

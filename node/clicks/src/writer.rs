@@ -8,14 +8,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::click_queue::{ClickChunk, ClickQueue};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::batch::batch_size::BatchSize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
-use super::subchunks::{MAX_COST, cost_of_chunk};
+use super::chunks::{MAX_COST, cost_of_chunk};
 
 /// The size of a transaction, in bytes of `Count::cost`. Transactions must be short, because they block other clicks,
 /// and in SQLite all other writes.
@@ -124,11 +124,6 @@ impl<T: Send + Sync> Writer<T> {
                 Err(error)
             }
         }
-    }
-
-    /// Records in the database that the chunk `whole` is written as subchunks. See [`ClickQueue::split_chunk`].
-    pub(super) async fn divide(&self, whole: ChunkId, mark: ChunkId) -> Result<bool, WriteError> {
-        in_time(self.queue.split_chunk(whole, mark, self.clock.stamp())).await
     }
 
     /// Takes the waiting chunks that fit into one transaction. The first is always taken, or a chunk above the limit

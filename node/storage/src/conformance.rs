@@ -205,7 +205,6 @@ macro_rules! clicks_conform {
             visitors_and_details_are_merged_by_day_and_quarter_hour
             old_counts_are_deleted_and_totals_kept
             old_rows_are_deleted_in_batches_of_the_given_size
-            a_chunk_counts_either_whole_or_in_subchunks
             all_nodes_get_the_same_salts_and_old_ones_are_deleted
         }
         $crate::conformance::conforms! { $fresh, reports:

@@ -72,10 +72,6 @@ impl ClickQueue for SimulatedQueue {
         unreachable!()
     }
 
-    async fn split_chunk(&self, _: ChunkId, _: ChunkId, _: UnixMs) -> Result<bool, StoreError> {
-        unreachable!()
-    }
-
     async fn drop_excess(&self, _: u32) -> Result<u64, StoreError> {
         Ok(0)
     }

@@ -81,11 +81,6 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     /// Appends chunks in one transaction, except those that were appended before.
     async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError>;
 
-    /// Records that an oversized chunk of clicks will be enqueued as subchunks with their own IDs, so that it can't
-    /// count twice. Returns false if it was already enqueued whole. Otherwise, it stores the ID `whole`, which blocks
-    /// the whole chunk, and the ID `mark`, which makes repeated calls return true as well.
-    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError>;
-
     /// `None` if the queue is empty.
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError>;
 

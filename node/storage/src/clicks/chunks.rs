@@ -25,12 +25,6 @@ pub(crate) fn spans(ids: impl IntoIterator<Item = ChunkId>) -> Spans {
     spans
 }
 
-/// Whether a chunk was already queued unsplit: its ID `whole` was recorded before, but not the ID `mark`, which says
-/// that it was split into subchunks. `fresh` has the IDs that weren't recorded before.
-pub(crate) fn was_added_whole(whole: ChunkId, mark: ChunkId, mut fresh: Spans) -> bool {
-    !take(&mut fresh, whole) && take(&mut fresh, mark)
-}
-
 /// The chunks that arrive for the first time according to the bitmaps in `fresh`, without duplicates.
 pub(crate) fn fresh_chunks(chunks: &[ClickChunk], mut fresh: Spans) -> impl Iterator<Item = &ClickChunk> {
     chunks.iter().filter(move |chunk| take(&mut fresh, chunk.id))

@@ -3,7 +3,7 @@
 //! **Invariant: only a few megabytes of stored rows are in memory at a time.** Most rows have 100 bytes, but one with
 //! many campaigns can have 160 kB. So the first read leaves out large details, and those rows follow in small groups.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use async_trait::async_trait;
 use stint_model::domain::statistics::subject::Subject;
@@ -25,8 +25,11 @@ const LOWER_TOTAL: &str =
 /// A row, and the clicks to add or subtract.
 pub(super) type Change<'a> = (RowId, &'a Tally);
 
-/// A row's new content, and the sum of its `clicks` and `bots` when it was read. A new row has no such sum.
-pub(crate) type Replacement = (TallyRow, Option<i64>);
+/// A row's new content.
+pub(crate) struct Replacement {
+    pub(crate) row: TallyRow,
+    pub(crate) is_new: bool,
+}
 
 /// The statements that change clicks, within a transaction.
 #[async_trait]
@@ -37,8 +40,8 @@ pub(crate) trait RowStatements: Send {
     /// Reads those of `rows` that exist. Leaves out details of more than `max_details` bytes.
     async fn read_rows(&mut self, table: Table, rows: &[RowId], max_details: i32) -> sqlx::Result<Vec<TallyRow>>;
 
-    /// Writes the rows that nobody has changed since they were read, and returns these.
-    async fn write_rows(&mut self, table: Table, rows: &[Replacement]) -> sqlx::Result<Vec<RowId>>;
+    /// Inserts the new rows, and replaces the others.
+    async fn write_rows(&mut self, table: Table, rows: &[Replacement]) -> sqlx::Result<()>;
 
     /// Deletes those of `rows` that have no clicks, by people or by bots.
     async fn delete_empty_rows(&mut self, table: Table, rows: &[RowId]) -> sqlx::Result<()>;
@@ -94,45 +97,42 @@ fn changes(tallies: &Tallies) -> Vec<Change<'_>> {
 
 impl<D: RowStatements> Writer<'_, D> {
     async fn apply(mut self, changes: Vec<Change<'_>>) -> sqlx::Result<Vec<(RowId, i64)>> {
-        let (small, mut left): (Vec<_>, Vec<_>) =
+        let (small, mut large): (Vec<_>, Vec<_>) =
             changes.into_iter().partition(|(_, tally)| tally.values.size() <= SMALL_DETAILS.into());
         for some in small.chunks(SMALL_ROWS_AT_ONCE) {
-            left.extend(self.attempt(some, SMALL_DETAILS.into()).await?);
+            large.extend(self.change(some, SMALL_DETAILS.into()).await?);
         }
-        while !left.is_empty() {
-            for some in std::mem::take(&mut left).chunks(LARGE_ROWS_AT_ONCE) {
-                left.extend(self.attempt(some, i32::MAX).await?);
-            }
+        for some in large.chunks(LARGE_ROWS_AT_ONCE) {
+            self.change(some, i32::MAX).await?;
         }
         Ok(self.written)
     }
 
-    /// Reads, changes and writes rows. Returns the changes that need another attempt: their row is too large, or a
-    /// node of an older release has changed it meanwhile.
-    async fn attempt<'a>(&mut self, changes: &[Change<'a>], max_details: i32) -> sqlx::Result<Vec<Change<'a>>> {
+    /// Reads, changes and writes rows. Returns the changes whose rows have more than `max_details` bytes of details.
+    async fn change<'a>(&mut self, changes: &[Change<'a>], max_details: i32) -> sqlx::Result<Vec<Change<'a>>> {
         let wanted: Vec<RowId> = changes.iter().map(|(row, _)| *row).collect();
         let held = self.db.read_rows(self.table, &wanted, max_details).await?;
         let mut held: HashMap<RowId, TallyRow> = held.into_iter().map(|row| (row.id(), row)).collect();
-        let mut left = changes.to_vec();
-        left.retain(|(row, _)| self.operation == Operation::Add || held.contains_key(row));
-        let rows: Vec<_> = left.iter().filter_map(|change| self.replacement(held.remove(&change.0), *change)).collect();
+        let (mut rows, mut too_large) = (Vec::new(), Vec::new());
+        for &(id, change) in changes {
+            match held.remove(&id) {
+                None if self.operation == Operation::Subtract => {}
+                None => rows.push(Replacement { row: TallyRow::new(id, change), is_new: true }),
+                Some(held) if held.details.is_none() => too_large.push((id, change)),
+                Some(held) => {
+                    let mut tally = held.tally();
+                    match self.operation {
+                        Operation::Add => tally.merge(change),
+                        Operation::Subtract => tally.subtract(change),
+                    }
+                    rows.push(Replacement { row: TallyRow::new(id, &tally), is_new: false });
+                }
+            }
+        }
         if !rows.is_empty() {
-            let done: HashSet<RowId> = self.db.write_rows(self.table, &rows).await?.into_iter().collect();
-            self.written
-                .extend(rows.iter().map(|(row, _)| (row.id(), row.clicks)).filter(|(row, _)| done.contains(row)));
-            left.retain(|(row, _)| !done.contains(row));
+            self.db.write_rows(self.table, &rows).await?;
+            self.written.extend(rows.iter().map(|it| (it.row.id(), it.row.clicks)));
         }
-        Ok(left)
-    }
-
-    /// `None` if the stored row was read without its details.
-    fn replacement(&self, held: Option<TallyRow>, (id, change): Change<'_>) -> Option<Replacement> {
-        let Some(held) = held else { return Some((TallyRow::new(id, change), None)) };
-        let mut tally = held.details.is_some().then(|| held.tally())?;
-        match self.operation {
-            Operation::Add => tally.merge(change),
-            Operation::Subtract => tally.subtract(change),
-        }
-        Some((TallyRow::new(id, &tally), Some(held.clicks + held.bots)))
+        Ok(too_large)
     }
 }

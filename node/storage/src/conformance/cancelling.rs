@@ -27,13 +27,12 @@ enum Request {
     Search,
     Index,
     QueueClicks,
-    DivideChunk,
     CountClicks,
     DiscardQueuedClicks,
     ResetClicks,
 }
 
-const REQUESTS: [Request; 12] = [
+const REQUESTS: [Request; 11] = [
     Request::Create,
     Request::Edit,
     Request::Visit,
@@ -42,7 +41,6 @@ const REQUESTS: [Request; 12] = [
     Request::Search,
     Request::Index,
     Request::QueueClicks,
-    Request::DivideChunk,
     Request::CountClicks,
     Request::DiscardQueuedClicks,
     Request::ResetClicks,
@@ -73,7 +71,6 @@ impl Request {
             Self::Search => assert!(found(store, None, None, "nowhere", 2).await.is_empty()),
             Self::Index => index_all(store).await,
             Self::QueueClicks => enqueue(clicks, number, 1, [link.get()]).await,
-            Self::DivideChunk => assert!(clicks.split_chunk(chunk(2), chunk(3), at(0)).await.unwrap()),
             Self::CountClicks => assert!(count_all(clicks).await > 0),
             Self::DiscardQueuedClicks | Self::ResetClicks => reset(clicks, link.get()).await,
         }

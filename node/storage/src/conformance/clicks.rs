@@ -232,17 +232,6 @@ pub(crate) async fn old_rows_are_deleted_in_batches_of_the_given_size(store: &dy
     }
 }
 
-pub(crate) async fn a_chunk_counts_either_whole_or_in_subchunks(store: &dyn ClickStore) {
-    let [whole, divided] = [1, 2].map(|seq| chunk(1, seq, &[(5, TODAY, 1)]));
-    let mark = |process| ChunkId { process, seq: 0 };
-    assert_eq!(add(store, std::slice::from_ref(&whole)).await, 1);
-    for _ in 0..2 {
-        assert!(!store.split_chunk(whole.id, mark(7), at(0)).await.unwrap());
-        assert!(store.split_chunk(divided.id, mark(8), at(0)).await.unwrap());
-        assert_eq!(add(store, std::slice::from_ref(&divided)).await, 0);
-    }
-}
-
 pub(super) fn sweep(limit: u32) -> Sweep {
     Sweep { limit, ..Sweep::default() }
 }

@@ -87,10 +87,10 @@ async fn clicks_on_links_with_many_tags_are_counted_with_and_without_redis_and_i
 }
 
 #[tokio::test]
-async fn a_huge_chunk_counts_once_in_subchunks_and_one_that_always_fails_holds_up_no_other() {
+async fn a_huge_chunk_counts_once_and_one_that_always_fails_holds_up_no_other() {
     let refused = format!("IF EXISTS (SELECT FROM added WHERE key = {FIRST_KEY}) THEN RAISE 'refused'; END IF;");
-    let fleet = servers(&format!("{TOO_LARGE} {refused}")).await;
-    // Simulates a node that counted chunk 3 without splitting it, and died before it removed the chunk from Redis.
+    let fleet = servers(&refused).await;
+    // Simulates a node that counted chunk 3, and died before it removed the chunk from Redis.
     let number = "INSERT INTO click_chunks VALUES ('00000000-0000-0000-0000-000000000007', 0, 8, 8, 99999999999999)";
     fleet.primary.execute_on("stint", number);
     add_chunk(&fleet, 1, 0..1);

@@ -127,10 +127,6 @@ impl ClickQueue for Database {
         Ok(())
     }
 
-    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
-        self.store.split_chunk(whole, mark, now).await
-    }
-
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
         self.store.backlog().await
     }

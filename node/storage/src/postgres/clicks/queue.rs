@@ -11,12 +11,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, Counted, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::link_store::StoreError;
 use tokio::time::Instant;
 
 use super::{PgClickStore, counting};
-use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
+use crate::clicks::chunks::{Spans, fresh_chunks, spans};
 use crate::clicks::queue;
 
 /// How often the queue is searched from its very beginning, for example for batches with low numbers after a failover.
@@ -43,21 +43,6 @@ impl ClickQueue for PgClickStore {
             transaction.commit().await
         };
         self.write("queue clicks", enqueue).await
-    }
-
-    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
-        let divide = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
-            let fresh = record_chunks(&mut transaction, &spans([whole, mark]), now).await?;
-            // If the whole chunk has arrived after all, `mark` must not stay recorded. A repeated call would conclude
-            // from it that the chunk was split, and its clicks would be queued a second time as subchunks.
-            if was_added_whole(whole, mark, fresh) {
-                transaction.rollback().await.map(|()| false)
-            } else {
-                transaction.commit().await.map(|()| true)
-            }
-        };
-        self.write("divide a chunk of clicks", divide).await
     }
 
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {

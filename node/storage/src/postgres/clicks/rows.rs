@@ -49,9 +49,8 @@ pub(super) const STATEMENTS: [&str; 8] = [
 struct TallyTable {
     /// Returns the rows with these keys and periods.
     read: &'static str,
-    /// Inserts rows, or updates them if their counts haven't changed since the read. Returns the keys and periods of
-    /// the written rows. Rows aren't locked, because row locks are written to the WAL. A node of an older release
-    /// ignores the lock on `click_turn`, and may change a row between the read and the write.
+    /// Inserts or updates rows. They aren't locked, because row locks are written to the WAL. The lock on `click_turn`
+    /// keeps other writers out.
     write: &'static str,
     /// Deletes the rows with the given keys and periods, if they have no clicks.
     delete_empty: &'static str,
@@ -70,22 +69,17 @@ macro_rules! tally_table {
                  ) AS held"
             ),
             write: concat!(
-                "WITH merged (key, period, clicks, bots, visitors, details, before) AS (
+                "WITH merged (key, period, clicks, bots, visitors, details, is_new) AS (
                      SELECT * FROM unnest(
-                         $1::bigint[], $2::integer[], $3::bigint[], $4::bigint[], $5::bytea[], $6::bytea[], $7::bigint[])
+                         $1::bigint[], $2::integer[], $3::bigint[], $4::bigint[], $5::bytea[], $6::bytea[], $7::boolean[])
                  ), replaced AS (
                      UPDATE ", $table, " AS held
                      SET clicks = merged.clicks, bots = merged.bots, visitors = merged.visitors, details = merged.details
                      FROM merged
-                     WHERE before IS NOT NULL AND held.key = merged.key AND held.", $period, " = merged.period
-                         AND held.clicks + held.bots = before
-                     RETURNING held.key, merged.period
-                 ), inserted AS (
-                     INSERT INTO ", $table, " (key, ", $period, ", clicks, bots, visitors, details)
-                     SELECT key, period, clicks, bots, visitors, details FROM merged WHERE before IS NULL
-                     ON CONFLICT DO NOTHING RETURNING key, ", $period, "
+                     WHERE NOT is_new AND held.key = merged.key AND held.", $period, " = merged.period
                  )
-                 TABLE replaced UNION ALL TABLE inserted"
+                 INSERT INTO ", $table, " (key, ", $period, ", clicks, bots, visitors, details)
+                 SELECT key, period, clicks, bots, visitors, details FROM merged WHERE is_new"
             ),
             delete_empty: concat!(
                 "DELETE FROM ", $table, "
@@ -156,17 +150,18 @@ impl RowStatements for PgConnection {
         sqlx::query_as(statements(table).read).bind(keys).bind(periods).bind(max_details).fetch_all(self).await
     }
 
-    async fn write_rows(&mut self, table: Table, rows: &[Replacement]) -> sqlx::Result<Vec<RowId>> {
-        sqlx::query_as(statements(table).write)
-            .bind(rows.iter().map(|(row, _)| row.key).collect::<Vec<_>>())
-            .bind(rows.iter().map(|(row, _)| row.period).collect::<Vec<_>>())
-            .bind(rows.iter().map(|(row, _)| row.clicks).collect::<Vec<_>>())
-            .bind(rows.iter().map(|(row, _)| row.bots).collect::<Vec<_>>())
-            .bind(rows.iter().map(|(row, _)| &row.visitors[..]).collect::<Vec<_>>())
-            .bind(rows.iter().map(|(row, _)| row.details.as_deref()).collect::<Vec<_>>())
-            .bind(rows.iter().map(|(_, before)| *before).collect::<Vec<_>>())
-            .fetch_all(self)
+    async fn write_rows(&mut self, table: Table, rows: &[Replacement]) -> sqlx::Result<()> {
+        sqlx::query(statements(table).write)
+            .bind(rows.iter().map(|it| it.row.key).collect::<Vec<_>>())
+            .bind(rows.iter().map(|it| it.row.period).collect::<Vec<_>>())
+            .bind(rows.iter().map(|it| it.row.clicks).collect::<Vec<_>>())
+            .bind(rows.iter().map(|it| it.row.bots).collect::<Vec<_>>())
+            .bind(rows.iter().map(|it| &it.row.visitors[..]).collect::<Vec<_>>())
+            .bind(rows.iter().map(|it| it.row.details.as_deref()).collect::<Vec<_>>())
+            .bind(rows.iter().map(|it| it.is_new).collect::<Vec<_>>())
+            .execute(self)
             .await
+            .map(drop)
     }
 
     async fn delete_empty_rows(&mut self, table: Table, rows: &[RowId]) -> sqlx::Result<()> {

@@ -58,28 +58,6 @@ async fn one_process_has_the_lease_until_it_ends() {
 }
 
 #[tokio::test]
-async fn what_an_older_node_writes_after_a_row_was_read_is_kept() {
-    const BOT: &str = "INSERT INTO click_days AS held (key, day, clicks, bots) VALUES (5, 20000, 0, 1)
-                       ON CONFLICT (key, day) DO UPDATE SET bots = held.bots + 1";
-    const WAITING: &str =
-        "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
-    let url = migrated().await;
-    let (node, pool) = (PgClickStore::new(connected(&url)), PgPool::connect(&url).await.unwrap());
-    // The two nodes race to insert the row in the first pass, and to update it in the second.
-    for seq in [1, 2] {
-        let mut older = pool.begin().await.unwrap();
-        sqlx::query(BOT).execute(&mut *older).await.unwrap();
-        let commit = async {
-            while sqlx::query(WAITING).fetch_optional(&pool).await.unwrap().is_none() {}
-            older.commit().await.unwrap();
-        };
-        futures_util::future::join(add(&node, &[chunk(seq, 5, 1)]), commit).await;
-    }
-    let row: (i64, i64) = sqlx::query_as("SELECT clicks, bots FROM click_days").fetch_one(&pool).await.unwrap();
-    assert_eq!(row, (2, 2));
-}
-
-#[tokio::test]
 async fn two_nodes_that_add_the_same_chunks_at_the_same_time_count_each_once() {
     let url = migrated().await;
     let nodes = [PgClickStore::new(connected(&url)), PgClickStore::new(connected(&url))];

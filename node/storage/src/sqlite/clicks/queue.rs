@@ -8,12 +8,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use sqlx::{Sqlite, Transaction};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, Counted, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::link_store::StoreError;
 
 use super::rows;
 use crate::clicks::additions::Additions;
-use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
+use crate::clicks::chunks::{Spans, fresh_chunks, spans};
 use crate::clicks::queue;
 use crate::sqlite::{SqliteStore, begin, failed};
 
@@ -34,17 +34,6 @@ impl ClickQueue for SqliteStore {
         transaction.commit().await.map_err(failed("queue clicks"))?;
         writer.done();
         Ok(())
-    }
-
-    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
-        let mut writer = self.writer().await?;
-        let mut transaction = begin!(writer, "begin dividing a chunk of clicks");
-        let fresh = record_chunks(&mut transaction, spans([whole, mark]), now).await?;
-        let is_divided = !was_added_whole(whole, mark, fresh);
-        let ended = if is_divided { transaction.commit().await } else { transaction.rollback().await };
-        ended.map_err(failed("divide a chunk of clicks"))?;
-        writer.done();
-        Ok(is_divided)
     }
 
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {

@@ -125,10 +125,9 @@ impl RowStatements for SqliteConnection {
     }
 
     /// Writes all rows, because SQLite has only one writer.
-    async fn write_rows(&mut self, table: Table, rows: &[Replacement]) -> sqlx::Result<Vec<RowId>> {
+    async fn write_rows(&mut self, table: Table, rows: &[Replacement]) -> sqlx::Result<()> {
         let (list, blobs) = parameters(rows);
-        sqlx::query(statements(table).write).bind(list).bind(blobs).execute(self).await?;
-        Ok(rows.iter().map(|(row, _)| row.id()).collect())
+        sqlx::query(statements(table).write).bind(list).bind(blobs).execute(self).await.map(drop)
     }
 
     async fn delete_empty_rows(&mut self, table: Table, rows: &[RowId]) -> sqlx::Result<()> {
@@ -148,7 +147,7 @@ fn parameters(rows: &[Replacement]) -> (String, Vec<u8>) {
     };
     let rows: Vec<_> = rows
         .iter()
-        .map(|(row, _)| {
+        .map(|Replacement { row, .. }| {
             let (visitors, visitors_length) = add(&row.visitors);
             let (details, details_length) = add(row.details.as_deref().unwrap_or_default());
             (row.key, row.period, row.clicks, row.bots, visitors, visitors_length, details, details_length)
