@@ -13,7 +13,6 @@ use stint_model::domain::short_domain::{
 };
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::people_store::PeopleStore;
-use stint_model::ports::short_domain_store::DomainFeature;
 
 pub use self::preview::{HostPreview, LeadingLink, MAX_CHECKED_NAMES, PreviewError, TakenName};
 use super::audit::AuditLog;
@@ -119,13 +118,6 @@ impl ManageShortDomains {
         inherits_names: bool,
     ) -> Result<Arc<ShortDomain>, DomainError> {
         let (PutDomain { settings, expected, .. }, store) = (request, &self.domains.store);
-        let feature = if inherits_names { DomainFeature::Domains } else { DomainFeature::HostOptions };
-        let begins_to_pass_path = passes_path(settings) && !before.is_some_and(|before| passes_path(&before.settings));
-        if begins_to_pass_path || (before.is_none() && !inherits_names) {
-            self.domains.refuse_nodes_without(DomainFeature::HostOptions).await?;
-        } else if self.domains.newest().is_none() {
-            self.domains.refuse_nodes_without(feature).await?;
-        }
         if before.is_none() {
             store.add_host(host, None, inherits_names).await?;
             // A concurrent request may have added the host with other options.
@@ -148,7 +140,7 @@ impl ManageShortDomains {
         if domain.is_ready {
             return Ok(domain);
         }
-        self.domains.reach_all_nodes(feature).await?;
+        self.domains.wait_for_other_nodes().await;
         store.set_domain_ready(id, true).await?;
         self.read(id).await
     }
@@ -273,10 +265,6 @@ fn keep_choice(inherits_names: bool, wanted: Option<bool>) -> Result<bool, Domai
 /// Describes a new host for the audit log.
 fn describe(host: &DomainName, inherits_names: bool) -> String {
     format!("{}{}", host.as_str(), if inherits_names { "" } else { " (inherits no names)" })
-}
-
-fn passes_path(settings: &DomainSettings) -> bool {
-    settings.unknown_url.as_ref().is_some_and(|url| url.as_str().contains(REQUESTED_PATH))
 }
 
 /// Whether the URL has a placeholder that wouldn't be replaced.

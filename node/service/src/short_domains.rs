@@ -19,7 +19,7 @@ use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::short_domain::{DomainId, Place, host_in};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::StoreError;
-use stint_model::ports::short_domain_store::{DomainFeature, Registered, ShortDomainStore};
+use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
 use tokio::sync::Mutex;
 
 pub use self::known::KnownDomains;
@@ -78,12 +78,6 @@ pub enum DomainError {
     /// The name is a reserved word such as `docs`. Only an operator can use those, and only on a further domain.
     #[error("this name is reserved for Stint's own pages; choose another one")]
     Reserved,
-    /// A node would ignore the change.
-    #[error(
-        "a node of an earlier release is using the database, and would ignore this change to the domains; upgrade or \
-         stop all such nodes, and then try again"
-    )]
-    OlderNodes,
     /// The other host can't be removed.
     #[error("links were created on `{0}`, and their URLs must keep their meaning on all its hosts")]
     HostHasNames(String),
@@ -179,20 +173,9 @@ impl ShortDomains {
     /// Allows reserved words as aliases on the domain, and waits until all nodes prefer such links to their own pages.
     /// It waits even if the domain has the words already, because another request may have just added them.
     pub(super) async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), DomainError> {
-        self.refuse_nodes_without(DomainFeature::HostOptions).await?;
         self.store.give_words(domain, words).await?;
-        self.reach_all_nodes(DomainFeature::HostOptions).await?;
+        self.wait_for_other_nodes().await;
         Ok(self.read_again().await?)
-    }
-
-    pub(super) async fn refuse_nodes_without(&self, feature: DomainFeature) -> Result<(), DomainError> {
-        if self.store.has_nodes_without(feature).await? { Err(DomainError::OlderNodes) } else { Ok(()) }
-    }
-
-    /// Waits until every node's lease from before a stored change has ended. Also checks again for nodes without
-    /// `feature`: one may have started just before the change, although none can start after it.
-    pub(super) async fn reach_all_nodes(&self, feature: DomainFeature) -> Result<(), DomainError> {
-        tokio::join!(self.refuse_nodes_without(feature), self.wait_for_other_nodes()).0
     }
 
     /// Determines the hosts on which a code or alias will work if it is created on `domain` now.

@@ -38,7 +38,7 @@ use stint_model::ports::link_store::{
 };
 
 use crate::Stores;
-use crate::portable::short_domains::Nodes;
+use crate::portable::Statements;
 
 /// 2026-01-01T00:00:00Z in Unix milliseconds.
 const START: i64 = 1_767_225_600_000;
@@ -58,7 +58,7 @@ pub(super) trait Store: LinkStore + LinkSearch + FenceStore {
     }
 }
 
-impl<S: Nodes + LinkStore + LinkSearch + FenceStore + Clone> Store for S {
+impl<S: Statements + LinkStore + LinkSearch + FenceStore + Clone> Store for S {
     fn stores(&self) -> Stores {
         Stores::of(self)
     }

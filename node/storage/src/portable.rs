@@ -28,7 +28,6 @@ use stint_model::ports::record_store::RecordStore;
 use stint_model::ports::shared_stats::SharedStatsStore;
 use stint_model::ports::short_domain_store::ShortDomainStore;
 
-use self::short_domains::Nodes;
 
 /// Everything that a database stores, except clicks.
 #[derive(Clone, Debug)]
@@ -45,7 +44,7 @@ pub struct Stores {
 }
 
 impl Stores {
-    pub(crate) fn of<S: Nodes + LinkStore + LinkSearch + Clone>(database: &S) -> Self {
+    pub(crate) fn of<S: Statements + LinkStore + LinkSearch + Clone>(database: &S) -> Self {
         let portable = Arc::new(Portable(database.clone()));
         Self {
             links: Arc::new(database.clone()),
@@ -88,6 +87,16 @@ pub(super) trait Statements: Send + Sync + std::fmt::Debug + 'static {
         sql: &'static str,
         values: &[Value<'_>],
     ) -> impl Future<Output = Result<Vec<R>, StoreError>> + Send;
+
+    /// Runs a query that no replica may answer.
+    fn read_latest<R: Row>(
+        &self,
+        operation: &'static str,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> impl Future<Output = Result<Vec<R>, StoreError>> + Send {
+        self.read(operation, sql, values)
+    }
 
     /// Fails if [`Self::read`] would ask a server that a failover has left behind.
     fn check_is_current(&self) -> Result<(), StoreError> {

@@ -14,7 +14,6 @@ mod intake;
 mod links;
 mod lookups;
 mod migration;
-mod older_nodes;
 mod portable;
 mod refusal;
 pub(crate) mod row;

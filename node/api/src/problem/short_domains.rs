@@ -21,7 +21,6 @@ impl From<DomainError> for Problem {
             DomainError::Setting(setting, _) => Self::field(ProblemKind::InvalidField, setting, detail),
             DomainError::TooMany
             | DomainError::TooManyHosts
-            | DomainError::OlderNodes
             | DomainError::HasNames(_)
             | DomainError::HostHasNames(_)
             | DomainError::MustChoose(_)

@@ -17,15 +17,6 @@ pub struct Registered {
     pub version: String,
 }
 
-/// A feature of short domains that every node must support before it is used. Older releases would answer wrongly.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DomainFeature {
-    /// Further domains.
-    Domains,
-    /// Additional hosts, hosts that inherit no names, [`OwnWords`] as aliases, and `{path}` in `unknown_url`.
-    HostOptions,
-}
-
 /// Stores further domains.
 #[async_trait]
 pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
@@ -35,8 +26,7 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
     /// The domains. While there is no primary, they may be outdated.
     async fn recent_short_domains(&self) -> Result<Registered, StoreError>;
 
-    /// Replaces the settings of a domain, or registers it as not ready. From then on, nodes of releases that don't know
-    /// domains refuse to start.
+    /// Replaces the settings of a domain, or registers it as not ready.
     async fn put_short_domain(&self, host: &DomainName, settings: &DomainSettings) -> Result<DomainId, StoreError>;
 
     /// Replaces the settings of a domain if they are still `before`. Returns whether it did.
@@ -48,8 +38,7 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
     ) -> Result<bool, StoreError>;
 
     /// Registers a host as not ready and closed: as an additional host of the domain `serves`, or else as a new domain.
-    /// Does nothing if the host is registered, or if `serves` isn't ready. From then on, nodes of releases without the
-    /// needed [`DomainFeature`] refuse to start.
+    /// Does nothing if the host is registered, or if `serves` isn't ready.
     async fn add_host(
         &self,
         host: &DomainName,
@@ -57,8 +46,7 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
         inherits_names: bool,
     ) -> Result<(), StoreError>;
 
-    /// Allows reserved words, such as `docs`, as aliases on a domain. From then on, nodes of releases without this
-    /// feature refuse to start.
+    /// Allows reserved words, such as `docs`, as aliases on a domain.
     async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), StoreError>;
 
     /// Sets whether the domain or other host with this number is ready.
@@ -73,7 +61,4 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
     /// Removes the host with this `number`, if it isn't ready and no link was ever created on its `domain`. Passing the
     /// domain's own ID as `number` removes all its hosts. Returns whether it did. A number is never used again.
     async fn remove_host(&self, domain: DomainId, number: DomainId) -> Result<bool, StoreError>;
-
-    /// Whether a node of a release without this feature uses the database.
-    async fn has_nodes_without(&self, feature: DomainFeature) -> Result<bool, StoreError>;
 }

@@ -2,7 +2,6 @@
 
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::domain::short_domain::{DomainName, DomainSettings, ShortDomain};
-use stint_model::ports::short_domain_store::DomainFeature;
 
 use super::{ManageShortDomains, SavedDomain, describe, keep_choice};
 use crate::short_domains::{DomainError, MAX_OTHER_HOSTS};
@@ -28,12 +27,11 @@ impl ManageShortDomains {
             return Ok(SavedDomain { domain, created: false });
         }
         let adding = async {
-            self.domains.refuse_nodes_without(DomainFeature::HostOptions).await?;
             self.domains.store.add_host(host, Some(domain.id), inherits_names).await?;
             let changed = self.read(domain.id).await?;
             let added = changed.other_host(host.as_str()).ok_or(DomainError::Stale)?;
             keep_choice(added.inherits_names, Some(inherits_names))?;
-            self.domains.reach_all_nodes(DomainFeature::HostOptions).await?;
+            self.domains.wait_for_other_nodes().await;
             self.domains.store.set_domain_ready(added.number, true).await?;
             self.read(domain.id).await
         };

@@ -13,7 +13,6 @@ use crate::columns::{key, moment};
 #[async_trait]
 impl<S: Statements> AbuseStore for Portable<S> {
     async fn domains_version(&self) -> Result<String, StoreError> {
-        // Keep the `AS`: `postgres::older_nodes` recognizes older nodes by the same statement without it.
         let find = "SELECT value AS version FROM settings WHERE name = 'domains_version'";
         let (version,) = self.0.read("look for changed domains", find, &[]).await?.pop().unwrap_or_default();
         Ok(version)

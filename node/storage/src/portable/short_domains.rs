@@ -7,17 +7,16 @@ use stint_model::domain::label::Title;
 use stint_model::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, OtherHost, ShortDomain};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::link_store::StoreError;
-use stint_model::ports::short_domain_store::{DomainFeature, Registered, ShortDomainStore};
+use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
 
-use super::{Portable, Row, Statements, Value, number, text};
+use super::{Portable, Statements, Value, number, text};
 
 const CORRUPT: StoreError = StoreError::Corrupt { what: "short_domains" };
 /// How often registering a domain or host is tried. An attempt fails only if a concurrent registration has won.
 const TRIES: usize = 64;
 
 /// Selects all short domains and the version of their list. If the version is still `$1`, or there are no domains, the
-/// result is one row with only the version. Earlier releases are recognised by how their statement begins: see
-/// `postgres::older_nodes`.
+/// result is one row with only the version.
 const LIST: &str = "
     SELECT value AS version, id, host, serves, inherits_names, given_words, is_ready, is_http, port,
            short_domains.name, teams, is_closed, home_url, unknown_url, expired_url, logo
@@ -26,8 +25,7 @@ const UPDATE: &str = "
     UPDATE short_domains SET is_http = $2, port = $3, name = $4, teams = $5, is_closed = $6,
                              home_url = $7, unknown_url = $8, expired_url = $9
     WHERE host = $1 AND serves IS NULL RETURNING id";
-/// Updates a domain's settings if they still have the old values `$10` to `$17` (compare-and-swap). A version column
-/// wouldn't work, because nodes of earlier releases wouldn't increment it.
+/// Updates a domain's settings if they still have the old values `$10` to `$17` (compare-and-swap).
 const CHANGE: &str = "
     UPDATE short_domains SET is_http = $2, port = $3, name = $4, teams = $5, is_closed = $6,
                              home_url = $7, unknown_url = $8, expired_url = $9
@@ -54,20 +52,6 @@ const REMOVE: &str = "
       AND NOT EXISTS (SELECT 1 FROM aliases WHERE alias > $2 AND alias < $3)
     RETURNING id";
 
-/// The operations that differ between SQLite, which has one node, and Postgres, which has several nodes and replicas.
-pub(crate) trait Nodes: Statements {
-    /// Runs a query that no replica may answer.
-    fn read_latest<R: Row>(
-        &self,
-        operation: &'static str,
-        sql: &'static str,
-        values: &[Value<'_>],
-    ) -> impl Future<Output = Result<Vec<R>, StoreError>> + Send;
-
-    /// Whether any running node is too old to support `feature`.
-    fn find_older_nodes(&self, feature: DomainFeature) -> impl Future<Output = Result<bool, StoreError>> + Send;
-}
-
 #[derive(sqlx_macros::FromRow)]
 struct DomainRow {
     version: String,
@@ -89,7 +73,7 @@ struct DomainRow {
 }
 
 #[async_trait]
-impl<S: Nodes> ShortDomainStore for Portable<S> {
+impl<S: Statements> ShortDomainStore for Portable<S> {
     async fn changed_short_domains(&self, version: Option<&str>) -> Result<Option<Registered>, StoreError> {
         let found = registered(self.0.read_latest("look for changed domains", LIST, &[Value::Text(version)]).await?)?;
         Ok((version != Some(found.version.as_str())).then_some(found))
@@ -175,10 +159,6 @@ impl<S: Nodes> ShortDomainStore for Portable<S> {
         let (above, below) = Alias::bounds_on(domain);
         let values = [number(host.get()), text(&above), text(&below)];
         Ok(self.0.write::<()>("remove a short domain", REMOVE, &values).await?.is_some())
-    }
-
-    async fn has_nodes_without(&self, feature: DomainFeature) -> Result<bool, StoreError> {
-        self.0.find_older_nodes(feature).await
     }
 }
 

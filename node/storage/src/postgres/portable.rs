@@ -17,6 +17,15 @@ impl Statements for PgStore {
         self.read_anywhere(operation, |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await }).await
     }
 
+    async fn read_latest<R: Row>(
+        &self,
+        operation: &'static str,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<R>, StoreError> {
+        self.servers.read(operation, |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await }).await
+    }
+
     fn check_is_current(&self) -> Result<(), StoreError> {
         self.servers.check_is_current()
     }

@@ -3,12 +3,10 @@
 use futures_util::FutureExt as _;
 use futures_util::future::{Either, select};
 use serde_json::json;
-use sqlx::{Connection as _, PgConnection};
 
 use super::everywhere;
-use super::hosts::add_host;
 use crate::support::fleet::{Fleet, database_through, ready};
-use crate::support::short_domains::{GO, SHOP, link, path_of, register, visit};
+use crate::support::short_domains::{GO, SHOP, link, register, visit};
 use crate::support::{TcpProxy, eventually};
 
 const MIN_VERSION: &str = "SELECT value FROM settings WHERE name = 'schema_min_version'";
@@ -85,22 +83,9 @@ async fn a_node_that_is_cut_off_redirects_what_it_knows_and_never_guesses() {
 }
 
 #[tokio::test]
-async fn no_domain_is_registered_beside_an_older_node_and_none_starts_afterwards() {
+async fn an_interrupted_registration_is_finished_by_the_next_and_marks_the_schema() {
     let fleet = Fleet::small(1).await;
     let (admin, settings) = (fleet.client(0), json!({}));
-    // Imitate the Postgres connection of an older node, with the default `application_name` and with a custom one.
-    for (name, statement) in
-        [("stint", "SELECT 1"), ("chosen", "SELECT value FROM settings WHERE name = 'domains_version'")]
-    {
-        let mut older =
-            PgConnection::connect(&format!("{}?application_name={name}", fleet.database_url())).await.unwrap();
-        sqlx::query(statement).execute(&mut older).await.unwrap();
-        let refused = admin.put(&path_of(GO), &settings).await.problem(409, "domain-change-refused");
-        assert!(refused.contains("upgrade or stop"), "{refused}");
-        older.close().await.unwrap();
-        let is_gone = format!("SELECT count(*) FROM pg_stat_activity WHERE application_name = '{name}'");
-        eventually("the connection has ended", || async { fleet.primary.execute(&is_gone).trim() == "0" }).await;
-    }
     assert_eq!(fleet.primary.execute_on("stint", MIN_VERSION).trim(), "1");
 
     // A registration that was cut off after its first step.
@@ -116,30 +101,12 @@ async fn no_domain_is_registered_beside_an_older_node_and_none_starts_afterwards
 }
 
 #[tokio::test]
-async fn nothing_that_a_node_without_host_options_would_ignore_is_stored_beside_one() {
+async fn a_reserved_word_works_on_another_node_at_once_and_marks_the_schema() {
     let fleet = Fleet::small(2).await;
     let admin = fleet.client(0);
     register(&admin, GO, &json!({})).await;
-    // The query with which an older node, without host options, polls the domains.
-    let list = "
-    SELECT value AS version, id, host, is_ready, is_http, port FROM settings, short_domains";
-    let mut older = PgConnection::connect(&format!("{}?application_name=old", fleet.database_url())).await.unwrap();
-    for attempt in 0..4 {
-        sqlx::query(list).execute(&mut older).await.unwrap();
-        let refused = match attempt {
-            0 => admin.put(&path_of(SHOP), &json!({ "inherits_names": false })).await,
-            1 => admin.put(&path_of(GO), &json!({ "unknown_url": "https://example.com/{path}" })).await,
-            2 => add_host(&admin, GO, "www.go.example", Some(true)).await,
-            _ => admin.try_create(&link(Some(GO), Some("docs"), "manual")).await,
-        };
-        assert!(refused.problem(409, "domain-change-refused").contains("upgrade or stop"), "{attempt}");
-    }
-    sqlx::query(list).execute(&mut older).await.unwrap();
     register(&admin, SHOP, &json!({})).await;
     assert_eq!(fleet.primary.execute_on("stint", MIN_VERSION).trim(), "11");
-    older.close().await.unwrap();
-    let is_gone = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'old'";
-    eventually("the connection has ended", || async { fleet.primary.execute(is_gone).trim() == "0" }).await;
     admin.create(&link(Some(GO), Some("docs"), "manual")).await;
     assert_eq!(visit(&fleet.client(1), GO, "docs").await, "manual");
     assert_eq!(fleet.primary.execute_on("stint", MIN_VERSION).trim(), "17");

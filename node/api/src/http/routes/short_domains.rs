@@ -194,7 +194,7 @@ pub(crate) async fn list_short_domains(
 ///
 /// Replaces all settings, but keeps the logo and the other hosts. Links that exist before a domain is registered keep
 /// answering on its host, unless `inherits_names` is false.
-/// With Postgres, registering takes about three seconds, and is refused while a node of an earlier release is running.
+/// With Postgres, registering takes about three seconds.
 #[utoipa::path(
     put,
     path = "/api/v1/short-domains/{host}",

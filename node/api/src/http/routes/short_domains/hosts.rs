@@ -76,8 +76,7 @@ pub(crate) async fn preview_host(
 /// Add another host to a short domain
 ///
 /// The links of the domain then answer on that host too, and their short URLs stay as they are. A domain can have ten
-/// other hosts. With Postgres, this takes about three seconds, and is refused while a node of an earlier release is
-/// running.
+/// other hosts. With Postgres, this takes about three seconds.
 #[utoipa::path(
     put,
     path = "/api/v1/short-domains/{host}/other-hosts/{other}",
