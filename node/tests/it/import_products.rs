@@ -128,15 +128,10 @@ async fn an_export_keeps_its_notes() {
 }
 
 #[tokio::test]
-async fn an_import_that_an_earlier_release_began_creates_no_link_twice() {
+async fn an_import_that_version_0_1_0_began_is_refused() {
     let node = TestNode::start().await;
     let file = "url,title,created,password\nhttps://example.net/a,A,2020-01-01,yes\nhttps://example.net/b,B,2020-01-01,\n\
                 https://example.net/c,C,2020-01-01,\n";
-    // The earlier release sent the first two rows, and was killed before it saved their results.
-    let sent =
-        json!([{ "url": "https://example.net/a", "title": "A" }, { "url": "https://example.net/b", "title": "B" }]);
-    let answer = node.client().post_with("/api/v1/links/bulk", &[("idempotency-key", "import-7-2")], &sent).await;
-    assert_eq!(answer.status, 200);
     let state = json!({
         "import_id": "7", "place": format!("http://{}", node.node.address), "format": "csv", "keep_codes": false,
         "input": { "length": file.len(), "head_sha256": Sha256::digest(file).to_vec() }, "line": 0, "offset": 0,
@@ -144,8 +139,7 @@ async fn an_import_that_an_earlier_release_began_creates_no_link_twice() {
         "tally": { "created": 0, "reused": 0, "refused": 0, "first_refusals": [] },
     });
     fs::write(node.dir.path().join("input.stint-import"), state.to_string()).unwrap();
-    let (_, total, said) = import(&node, &node.key, file, &[]).await;
-    assert_eq!(total, "imported 3 lines: 2 created, 0 reused, 1 refused\n", "{said}");
-    assert!(said.contains("an earlier release began this import"), "{said}");
-    assert_eq!(links(&node, "").await.len(), 3);
+    let (code, _, said) = import(&node, &node.key, file, &[]).await;
+    assert!(code == 1 && said.contains("finish that import with the program that began it"), "{said}");
+    assert_eq!(links(&node, "").await.len(), 0);
 }

@@ -7,7 +7,6 @@
 mod domains;
 mod doubts;
 mod dry_run;
-mod earlier;
 mod from;
 mod input;
 mod plan;
@@ -52,8 +51,6 @@ struct Import {
     results: Option<Results>,
     /// Whether an earlier run may have created links.
     resumed: bool,
-    /// Whether an earlier release began the import.
-    is_of_earlier_release: bool,
     layout: Layout,
     /// How many rows will get a result. `None` for a stream.
     total: Option<u64>,
@@ -125,7 +122,6 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     let state_path = args.state.clone().or_else(|| args.state_path().filter(|_| input.length.is_some()));
     input::check_outputs(&args.input, args.results.as_deref(), state_path.as_deref())?;
     let saved = state_path.as_deref().and_then(State::peek);
-    let is_of_earlier_release = saved.as_ref().is_some_and(State::is_of_earlier_release);
     let args = &mut args.clone();
     let plan = agree_on_plan(args, &mut input, &client, saved.as_ref(), console).await?;
     let mut final_outcomes = HashMap::new();
@@ -163,16 +159,12 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
             console.note(warning);
         }
     }
-    if is_of_earlier_release && !layout.columns.is_empty() {
-        console.note(earlier::WARNING);
-    }
     let kept = earlier.as_ref().and_then(|earlier| earlier.results_length);
     let results = args.results.as_deref().map(|path| Results::open(path, kept)).transpose()?;
     let mut state = earlier.unwrap_or(new);
     state.hosts = hosts;
     let rows = Rows::read(reader, state.offset)?;
-    let import =
-        Import { client, state, state_path, results, resumed, is_of_earlier_release, layout, total, final_outcomes };
+    let import = Import { client, state, state_path, results, resumed, layout, total, final_outcomes };
     Ok(Begun::Import(Box::new((import, rows))))
 }
 
@@ -229,7 +221,7 @@ impl Import {
         let sent = rows.iter().map(|row| match &row.link {
             Ok(Some(_)) if self.final_outcomes.contains_key(&row.line) => Some(&nothing),
             Ok(Some(link)) => Some(link),
-            _ => (self.is_of_earlier_release && earlier::has_sent(row, &self.layout)).then_some(&nothing),
+            _ => None,
         });
         let sent: Vec<Option<&Record>> = sent.collect();
         let links: Vec<_> = sent.iter().copied().flatten().collect();
@@ -237,9 +229,6 @@ impl Import {
         let idempotency_key = format!("import-{}-{}", self.state.import_id, rows[0].line);
         if !links.is_empty() {
             results = request::create(&self.client, &idempotency_key, &links).await?;
-            if self.is_of_earlier_release {
-                earlier::find_created(&self.client, &idempotency_key, &links, &mut results).await?;
-            }
         }
         let (mut results, mut outcomes) = (results.into_iter(), Vec::new());
         for (row, sent) in rows.iter().zip(sent) {

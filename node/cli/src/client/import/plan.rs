@@ -35,11 +35,6 @@ impl Plan {
     ) -> anyhow::Result<Self> {
         let mut hosts = hosts(args, client, saved, console).await?;
         let mut options = options(args, hosts.domains.clone());
-        if saved.is_some_and(State::is_of_earlier_release) {
-            // The older release that began this import skipped lines that aren't UTF-8. Do the same, because a row's
-            // idempotency key depends on its index in the request.
-            options.encoding = Some(encoding_rs::UTF_8);
-        }
         console.show_progress("reading the input");
         if args.dry_run || args.update || !input.is_whole() && !has_lines(input, &options)? {
             input.keep_whole().await.context("cannot copy the input to a temporary file")?;

@@ -26,18 +26,13 @@ pub(super) struct State {
     input: Identity,
     format: String,
     keep_codes: bool,
-    #[serde(default)]
     keep_teams: bool,
-    #[serde(default)]
     update: bool,
-    /// The flags that say how to read the input. `None` if a release without them began the import.
-    #[serde(default)]
-    reading: Option<String>,
+    /// The flags that say how to read the input.
+    reading: String,
     /// The value of `--domain`.
-    #[serde(default)]
     domain: Option<String>,
-    /// The short domains when the import began. Empty in the state files of older releases.
-    #[serde(default)]
+    /// The short domains when the import began.
     pub(super) hosts: Hosts,
     /// The number of the last finished line, starting with 1.
     pub(super) line: u64,
@@ -63,7 +58,7 @@ impl State {
             keep_codes: args.keep_codes,
             keep_teams: args.keep_teams,
             update: args.update,
-            reading: Some(args.reading.to_string()),
+            reading: args.reading.to_string(),
             domain: args.domain.clone(),
             hosts: Hosts::default(),
             line: 0,
@@ -78,11 +73,6 @@ impl State {
     /// Reads the state file at `path`, without checking that it belongs to this import.
     pub(super) fn peek(path: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(path).ok()?).ok()
-    }
-
-    /// Whether an older release wrote this state. It sent fewer fields of each row, so its requests differ.
-    pub(super) const fn is_of_earlier_release(&self) -> bool {
-        self.reading.is_none()
     }
 
     /// A warning if the import is resumed at `unix_ms` and the server has forgotten its idempotency keys. Some links
@@ -105,7 +95,11 @@ impl State {
             result => result.with_context(|| format!("cannot read the state file {}", path.display()))?,
         };
         let Ok(earlier) = serde_json::from_slice::<Self>(&json) else {
-            bail!("{} is not the state file of an import; choose another file with --state", path.display());
+            bail!(
+                "{} is not the state file of an import, or is from Stint 0.1.0; finish that import with the program that \
+                 began it, or choose another file with --state",
+                path.display()
+            );
         };
         if let Some((what, advice)) = earlier.difference(self) {
             bail!(
@@ -134,11 +128,7 @@ impl State {
             (self.update == asked.update, with(self.update, "--update"), same_flags),
             (self.domain == asked.domain, "with another --domain".to_owned(), same_flags),
             (self.format == asked.format, "with another --format".to_owned(), same_flags),
-            (
-                self.reading.is_none() || self.reading == asked.reading,
-                "with other flags for reading its input".to_owned(),
-                same_flags,
-            ),
+            (self.reading == asked.reading, "with other flags for reading its input".to_owned(), same_flags),
             (has_results == asked.results_length.is_some(), with(has_results, "--results"), same_flags),
         ];
         checks.into_iter().find(|(is_same, ..)| !is_same).map(|(_, what, advice)| (what, advice))

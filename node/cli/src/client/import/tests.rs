@@ -19,7 +19,6 @@ fn import(state_path: Option<&str>) -> Import {
         state_path: state_path.map(PathBuf::from),
         results: None,
         resumed: false,
-        is_of_earlier_release: false,
         layout: Reader::open(io::empty(), &Options::default()).unwrap().layout(),
         total: None,
     }
