@@ -1,11 +1,11 @@
 //! The bytes of an input: what kind of file they are, and their encoding.
 
 use std::borrow::Cow;
-use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
 use crate::hint::Hint;
 use crate::refusal::{MAX_ROW, ReadError, Refusal};
@@ -56,9 +56,8 @@ pub(super) fn open(mut source: impl Read + Send + 'static) -> Result<Opened, Rea
         _ => None,
     };
     let mut input = prepend(magic, source);
-    if let Some(encoding) = utf16 {
-        let decoder = Some(encoding.new_decoder_without_bom_handling());
-        input = prepend(Vec::new(), Utf16 { input, decoder, text: VecDeque::new() });
+    if utf16.is_some() {
+        input = prepend(Vec::new(), DecodeReaderBytesBuilder::new().encoding(utf16).build(input));
     }
     let mut head = Vec::new();
     while head.len() < MAX_ROW && !first_line(&head).1 {
@@ -87,34 +86,6 @@ pub(super) fn first_line(head: &[u8]) -> (&[u8], bool) {
             return (line.trim_ascii_end(), after.iter().any(|byte| *byte != b'\r'));
         }
         rest = after;
-    }
-}
-
-/// Converts UTF-16 to UTF-8 while it is read.
-struct Utf16 {
-    input: Input,
-    /// `None` after the end of the input.
-    decoder: Option<Decoder>,
-    text: VecDeque<u8>,
-}
-
-impl Read for Utf16 {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.text.is_empty()
-            && let Some(decoder) = &mut self.decoder
-        {
-            let bytes = self.input.fill_buf()?;
-            let (is_last, mut text) = (bytes.is_empty(), vec![0; bytes.len() * 2 + 16]);
-            let (result, read, written) = decoder.decode_to_utf8_without_replacement(bytes, &mut text, is_last);
-            if matches!(result, DecoderResult::Malformed(..)) {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "the input is not valid UTF-16"));
-            }
-            self.input.consume(read);
-            text.truncate(written);
-            self.text = text.into();
-            self.decoder.take_if(|_| is_last);
-        }
-        self.text.read(buffer)
     }
 }
 
@@ -168,6 +139,9 @@ impl Charset {
     }
 
     /// The encoding for a second pass, if the whole input shows that some lines may have been decoded wrongly.
+    ///
+    /// The detector alone isn't enough. A table of links has little text, and from the one byte in "£5 off" it guesses a
+    /// Central European encoding, which gives "Ł5 off". And one damaged line must not turn a file of UTF-8 into mojibake.
     pub(super) fn settled(&self) -> Option<&'static Encoding> {
         if self.others == 0 {
             return None;
