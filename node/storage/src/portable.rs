@@ -28,7 +28,6 @@ use stint_model::ports::record_store::RecordStore;
 use stint_model::ports::shared_stats::SharedStatsStore;
 use stint_model::ports::short_domain_store::ShortDomainStore;
 
-
 /// Everything that a database stores, except clicks.
 #[derive(Clone, Debug)]
 pub struct Stores {

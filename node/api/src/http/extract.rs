@@ -24,7 +24,7 @@ use stint_service::keys::Checked;
 use stint_service::limits::Allowance;
 
 pub use self::body::{JsonBody, content_type, read_body, read_json, read_upload, wrong_content_type};
-pub use self::json::{parse_fields, parse_object, parse_posted};
+pub use self::json::{parse_object, parse_posted};
 pub(super) use self::on_domain::OnDomain;
 use super::context::{self, log_fields};
 use super::error::{Problem, ProblemKind};

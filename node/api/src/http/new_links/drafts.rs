@@ -19,7 +19,7 @@ use super::refusals::Refusals;
 use crate::http::account;
 use crate::http::capacity::ROWS_OF_AN_OWNER;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{parse_fields, parse_posted};
+use crate::http::extract::{parse_object, parse_posted};
 use crate::http::layers::BULK;
 use crate::http::new_links::count;
 use crate::http::state::{Api, RequestId};
@@ -146,7 +146,7 @@ pub async fn create_rows(
     let rows = stream::iter(rows)
         .then(|&(number, link)| async move {
             let memory = api.capacity.bulk_rows.take(party, least_weight(api)).await;
-            let draft = LinkDraft::new(api, parse_fields(link.fields()));
+            let draft = LinkDraft::new(api, parse_object(link.to_string().as_bytes()));
             Row { number, draft: Ok((draft, memory)) }
         })
         .boxed();
