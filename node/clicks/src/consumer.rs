@@ -19,6 +19,7 @@ use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_telemetry::metrics::ClickMetrics;
+use stint_telemetry::trouble::Outage;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -69,7 +70,7 @@ pub(super) struct Consumer {
     held_cursor: Option<String>,
     next_claim: Instant,
     next_check: Instant,
-    failing: bool,
+    outage: Outage,
 }
 
 /// Entries that can be removed from the stream.
@@ -128,7 +129,7 @@ impl Consumer {
             held_cursor: None,
             next_claim: now,
             next_check: now,
-            failing: false,
+            outage: Outage::default(),
         }
     }
 
@@ -318,14 +319,13 @@ impl Consumer {
             None if is_failing => {}
             None => self.metrics.consuming.succeeded(),
         }
-        let was_failing = self.failing;
-        self.failing = is_failing;
-        match (was_failing, error) {
+        let has_changed = if is_failing { self.outage.begins() } else { self.outage.ends() };
+        match (has_changed, error) {
             (_, Some(BatchError::Redis(error))) if error.code() == Some("NOGROUP") => {
                 self.metrics.lost_streams.increment(1);
                 tracing::warn!("Redis has lost its data: any clicks that were waiting there are not counted");
             }
-            (false, Some(error)) => {
+            (true, Some(error)) => {
                 tracing::warn!(error = %Chain(error), "could not move clicks from Redis to the database; trying again");
             }
             (true, None) if !is_failing => tracing::info!("clicks are moved from Redis to the database again"),

@@ -25,6 +25,7 @@ use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_telemetry::metrics::ClickMetrics;
+use stint_telemetry::trouble::Outage;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -90,7 +91,7 @@ pub(super) struct Counter {
     /// The batch IDs of failed transactions, retried at the end of a round. Each failure splits the list in half, so
     /// that a batch that always fails doesn't block the other batches.
     retries: VecDeque<Vec<i64>>,
-    is_failing: bool,
+    outage: Outage,
 }
 
 impl Counter {
@@ -115,7 +116,7 @@ impl Counter {
             estimated_at: Instant::now(),
             batch_size: BatchSize::new(4 * MAX_COST, largest, time).at_least(MAX_COST),
             retries: VecDeque::new(),
-            is_failing: false,
+            outage: Outage::default(),
         }
     }
 
@@ -323,8 +324,7 @@ impl Counter {
                 self.count(&ids).await;
             }
         }
-        if self.retries.is_empty() && self.is_failing {
-            self.is_failing = false;
+        if self.retries.is_empty() && self.outage.ends() {
             tracing::info!("clicks are counted again");
         }
         Ok(())
@@ -356,8 +356,7 @@ impl Counter {
     /// Records a failure. Logs only the first failure in a row, and only if clicks are waiting.
     fn report(&mut self, error: &WriteError) {
         self.metrics.counting.failed(error);
-        if self.backlog.is_some() && !self.is_failing {
-            self.is_failing = true;
+        if self.backlog.is_some() && self.outage.begins() {
             tracing::warn!(error = %Chain(error), "could not count clicks; trying again");
         }
     }

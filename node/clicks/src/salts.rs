@@ -71,13 +71,12 @@ impl Salts {
         store: Arc<dyn ClickStore>,
         clock: RetentionClock,
         entropy: Arc<dyn Entropy>,
-        monitor: TaskMonitor,
+        mut monitor: TaskMonitor,
     ) {
-        let mut failing = false;
         loop {
             let today = Day::of(agreed_time(&clock).await);
             let outcome = store.visitor_salts(today, [random_128(&*entropy), random_128(&*entropy)]).await;
-            monitor.note_and_log(&outcome, &mut failing);
+            monitor.note_and_log(&outcome);
             let pause = outcome.map_or(RETRY_AFTER, |salts| {
                 self.known.send_replace(Some((today, salts)));
                 READ_EVERY

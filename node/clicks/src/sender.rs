@@ -14,6 +14,7 @@ use std::time::Duration;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::metrics::ClickMetrics;
+use stint_telemetry::trouble::Outage;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -53,7 +54,7 @@ pub(super) struct Delivery {
     writer: Writer<()>,
     metrics: ClickMetrics,
     stream_paused_until: Option<Instant>,
-    failing: bool,
+    outage: Outage,
 }
 
 impl Sender {
@@ -149,7 +150,7 @@ impl Delivery {
             writer,
             metrics,
             stream_paused_until: None,
-            failing: false,
+            outage: Outage::default(),
         }
     }
 
@@ -223,16 +224,14 @@ impl Delivery {
             Ok(written) => {
                 self.metrics.direct.increment(written.len() as u64);
                 let has_recovered = !written.is_empty() && self.writer.failed().len() == 0;
-                if self.failing && has_recovered {
-                    self.failing = false;
+                if has_recovered && self.outage.ends() {
                     tracing::info!("clicks are written again");
                 }
                 !written.is_empty()
             }
             Err(error) => {
                 self.metrics.queueing.failed(&error);
-                if !self.failing {
-                    self.failing = true;
+                if self.outage.begins() {
                     tracing::warn!(error = %Chain(&error), "could not write clicks; keeping them in memory");
                 }
                 false

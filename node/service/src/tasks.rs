@@ -16,6 +16,7 @@ use stint_tasks::batch::batch_size::BatchSize;
 use stint_tasks::cleanup::Cleanup;
 use stint_telemetry::failing::TaskMonitor;
 use stint_telemetry::metrics::Registry;
+use stint_telemetry::trouble::Outage;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -84,7 +85,8 @@ impl Cleanup for OldChanges {
 pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: CancellationToken) {
     let mut batch_size = BatchSize::new(SMALL_INDEX_BATCH, LARGEST_INDEX_BATCH, lists.search.batch_time());
     batch_size = batch_size.at_least(SMALL_INDEX_BATCH);
-    let (mut waiting, mut skipped, mut is_failing) = (0, 0, false);
+    let (mut waiting, mut skipped) = (0, 0);
+    let mut outage = Outage::default();
     let mut last_work = Instant::now();
     loop {
         let started = Instant::now();
@@ -92,7 +94,7 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
         monitor.note(&outcome);
         let rest = match outcome {
             Ok(Indexed { cost: 0, .. }) => {
-                if skipped == 0 && std::mem::take(&mut is_failing) {
+                if skipped == 0 && outage.ends() {
                     tracing::info!("new links are added to the search index again");
                 }
                 (waiting, skipped) = (0, 0);
@@ -109,7 +111,7 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
                 }
             }
             Err(error) => {
-                if !std::mem::replace(&mut is_failing, true) {
+                if outage.begins() {
                     tracing::warn!(error = %Chain(&error), "can't add new links to the search index; trying again");
                 }
                 // At this size, the failed batch had a single link, so skip that link.
@@ -126,23 +128,22 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
 
 /// Follows the changes of blocked and allowed domains; never returns.
 pub async fn follow_domains(domains: Arc<ManageDomains>, monitor: TaskMonitor) {
-    repeat(REFRESH_DOMAINS_EVERY, &monitor, || domains.refresh()).await;
+    repeat(REFRESH_DOMAINS_EVERY, monitor, || domains.refresh()).await;
 }
 
 /// Records when API keys were last used; never returns.
 pub async fn save_key_uses(keys: Arc<ManageKeys>, monitor: TaskMonitor) {
-    repeat(SAVE_KEY_USES_EVERY, &monitor, || keys.save_uses()).await;
+    repeat(SAVE_KEY_USES_EVERY, monitor, || keys.save_uses()).await;
 }
 
 async fn repeat<F: Future<Output = Result<(), StoreError>>>(
     pause: Duration,
-    monitor: &TaskMonitor,
+    mut monitor: TaskMonitor,
     work: impl Fn() -> F,
 ) {
-    let mut was_failing = false;
     loop {
         sleep(pause).await;
-        monitor.note_and_log(&work().await, &mut was_failing);
+        monitor.note_and_log(&work().await);
     }
 }
 

@@ -24,13 +24,12 @@ pub trait Cleanup: Send {
 }
 
 /// Runs a cleanup regularly; never returns. The first run is at once, for nodes that restart often.
-pub async fn keep_clean<C: Cleanup>(mut cleanup: C, clock: RetentionClock, monitor: TaskMonitor) {
-    let mut was_failing = false;
+pub async fn keep_clean<C: Cleanup>(mut cleanup: C, clock: RetentionClock, mut monitor: TaskMonitor) {
     loop {
         let now = agreed_time(&clock).await;
         loop {
             let outcome = cleanup.delete_some(now).await;
-            monitor.note_and_log(&outcome, &mut was_failing);
+            monitor.note_and_log(&outcome);
             match outcome {
                 Ok(false) => break,
                 Ok(true) => sleep(BETWEEN_BATCHES).await,

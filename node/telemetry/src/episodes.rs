@@ -8,6 +8,9 @@ use std::time::{Duration, SystemTime};
 use parking_lot::Mutex;
 use stint_model::domain::timestamp::UnixMs;
 use stint_ports::throttle::Throttle;
+use tokio::time::Instant;
+
+use crate::trouble::Episode;
 
 /// The usual time between two reviews.
 pub const REVIEW_EVERY: Duration = Duration::from_secs(10);
@@ -16,17 +19,15 @@ pub const MAX_CAUSES: usize = 32;
 
 /// The ongoing episodes, by their cause. `None` stands for all causes beyond [`MAX_CAUSES`].
 #[derive(Debug)]
-pub struct LogDeduplicator<C>(Mutex<HashMap<Option<C>, Episode>>);
+pub struct LogDeduplicator<C>(Mutex<HashMap<Option<C>, Repeats>>);
 
 /// Events with the same cause, and no whole interval between two reviews without one.
-#[derive(Debug)]
-struct Episode {
-    count: u64,
+#[derive(Debug, Default)]
+struct Repeats {
+    episode: Episode,
     unlogged: u64,
     /// Whether there was an event since the last review.
     is_ongoing: bool,
-    first_at: UnixMs,
-    last_at: UnixMs,
 }
 
 /// What to log about an episode.
@@ -47,33 +48,31 @@ impl<C> Default for LogDeduplicator<C> {
 impl<C: Clone + Eq + Hash> LogDeduplicator<C> {
     /// Counts an event. Returns whether it begins an episode, and so should be logged.
     pub fn begins(&self, cause: C) -> bool {
-        let (mut episodes, now) = (self.0.lock(), now());
+        let mut episodes = self.0.lock();
         let mut cause = Some(cause);
         if episodes.len() >= MAX_CAUSES && !episodes.contains_key(&cause) {
             cause = None;
         }
-        let new = Episode { count: 0, unlogged: 0, is_ongoing: true, first_at: now, last_at: now };
-        let episode = episodes.entry(cause).or_insert(new);
-        let is_first = episode.count == 0;
-        episode.count += 1;
-        episode.unlogged += u64::from(!is_first);
-        episode.is_ongoing = true;
-        episode.last_at = now;
+        let repeats = episodes.entry(cause).or_default();
+        let is_first = repeats.episode.count == 0;
+        repeats.episode.add(1);
+        repeats.unlogged += u64::from(!is_first);
+        repeats.is_ongoing = true;
         is_first
     }
 
     /// What has happened since the last review.
     pub fn review(&self) -> Vec<(Option<C>, Review)> {
         let mut reviews = Vec::new();
-        self.0.lock().retain(|cause, episode| {
-            let Episode { count, unlogged, is_ongoing, first_at, last_at } = *episode;
-            if unlogged > 0 {
-                reviews.push((cause.clone(), Review::Continues { more: unlogged }));
-            } else if !is_ongoing {
-                reviews.push((cause.clone(), Review::Ended { count, first_at, last_at }));
+        self.0.lock().retain(|cause, repeats| {
+            let Episode { count, first, last } = repeats.episode;
+            if repeats.unlogged > 0 {
+                reviews.push((cause.clone(), Review::Continues { more: std::mem::take(&mut repeats.unlogged) }));
+            } else if !repeats.is_ongoing {
+                reviews
+                    .push((cause.clone(), Review::Ended { count, first_at: time_of(first), last_at: time_of(last) }));
             }
-            episode.unlogged = 0;
-            std::mem::take(&mut episode.is_ongoing)
+            std::mem::take(&mut repeats.is_ongoing)
         });
         reviews
     }
@@ -95,8 +94,9 @@ impl LineLimit {
 }
 
 #[expect(clippy::disallowed_methods, reason = "these times are read beside the log's own, which come from this clock")]
-fn now() -> UnixMs {
-    UnixMs::from_clock(milliseconds(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()))
+fn time_of(event: Instant) -> UnixMs {
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    UnixMs::from_clock(milliseconds(now.saturating_sub(event.elapsed())))
 }
 
 /// A duration for a field such as `elapsed_ms`.

@@ -15,7 +15,8 @@ use std::time::Duration;
 use metrics::Counter;
 use parking_lot::Mutex;
 use stint_model::ports::error_chain::Chain;
-use tokio::time::Instant;
+
+use crate::trouble::{Episode, Outage};
 
 const MIN_FAILURES: u64 = 3;
 /// A background task is reported only if its failures span this long. Tasks retry quickly, so even a harmless hiccup
@@ -24,7 +25,6 @@ const MIN_TASK_OUTAGE: Duration = Duration::from_secs(2);
 const RECOVERY_FACTOR: u64 = 5;
 /// Failures come in bursts, so successes prove nothing until this long after the last failure.
 const MIN_RECOVERY: Duration = Duration::from_secs(3);
-const REPORTED_FOR: Duration = Duration::from_mins(1);
 /// How long failures are remembered without a recovery. Rare requests, such as edits, may be minutes apart.
 const REMEMBERED_FOR: Duration = Duration::from_mins(10);
 const MAX_ERROR_BYTES: usize = 1000;
@@ -89,9 +89,7 @@ struct Series {
     purpose: Purpose,
     method: &'static str,
     name: String,
-    first: Instant,
-    last: Instant,
-    failures: u64,
+    failures: Episode,
     successes_between: u64,
     successes_since: u64,
     last_error: String,
@@ -105,12 +103,13 @@ pub struct TaskMonitor {
     /// What the task does, such as "count clicks". Messages use it as in "can't count clicks".
     pub job: &'static str,
     pub(crate) failures: Counter,
+    outage: Outage,
 }
 
 impl FailureTracker {
     /// Creates a monitor for the task that does `job`, such as "count clicks".
     pub fn monitor(&self, job: &'static str) -> TaskMonitor {
-        TaskMonitor { tracker: self.clone(), job, failures: Counter::noop() }
+        TaskMonitor { tracker: self.clone(), job, failures: Counter::noop(), outage: Outage::default() }
     }
 
     pub fn failed(&self, work: Work<'_>, error: String) {
@@ -124,15 +123,16 @@ impl FailureTracker {
 
     fn note_failure(&self, work: Work<'_>, kind: FailureKind, mut error: String) {
         error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
-        self.update(work.purpose, |all| match all.iter_mut().find(|series| series.is_of(work)) {
-            Some(series) => {
-                series.last = Instant::now();
-                series.failures += 1;
-                series.successes_between += std::mem::take(&mut series.successes_since);
-                series.last_error = error;
-                series.last_kind = kind;
-            }
-            None => all.push(Series::begin(work, kind, error)),
+        self.update(work.purpose, |all| {
+            let at = all.iter().position(|series| series.is_of(work)).unwrap_or_else(|| {
+                all.push(Series::begin(work));
+                all.len() - 1
+            });
+            let series = &mut all[at];
+            series.failures.add(1);
+            series.successes_between += std::mem::take(&mut series.successes_since);
+            series.last_error = error;
+            series.last_kind = kind;
         });
     }
 
@@ -153,27 +153,25 @@ impl FailureTracker {
     fn update(&self, purpose: Purpose, change: impl FnOnce(&mut Vec<Series>)) {
         let OfPurpose { has_series, series } = &self.0[purpose as usize];
         let mut all = series.lock();
-        all.retain(|series| series.last.elapsed() < if series.has_recovered() { REPORTED_FOR } else { REMEMBERED_FOR });
+        all.retain(|series| {
+            series.failures.is_recent() || !series.has_recovered() && series.failures.last.elapsed() < REMEMBERED_FOR
+        });
         change(&mut all);
         has_series.store(!all.is_empty(), Ordering::Relaxed);
     }
 }
 
 impl Series {
-    fn begin(Work { purpose, method, name }: Work<'_>, last_kind: FailureKind, last_error: String) -> Self {
-        let now = Instant::now();
-        let name = name.to_owned();
+    fn begin(Work { purpose, method, name }: Work<'_>) -> Self {
         Self {
             purpose,
             method,
-            name,
-            first: now,
-            last: now,
-            failures: 1,
+            name: name.to_owned(),
+            failures: Episode::default(),
             successes_between: 0,
             successes_since: 0,
-            last_error,
-            last_kind,
+            last_error: String::new(),
+            last_kind: FailureKind::Error,
         }
     }
 
@@ -182,18 +180,19 @@ impl Series {
     }
 
     fn has_recovered(&self) -> bool {
-        let needed = RECOVERY_FACTOR * self.successes_between / (self.failures - 1).max(1);
-        self.successes_since > needed && self.last.elapsed() >= MIN_RECOVERY
+        let needed = RECOVERY_FACTOR * self.successes_between / (self.failures.count - 1).max(1);
+        self.successes_since > needed && self.failures.last.elapsed() >= MIN_RECOVERY
     }
 
     fn report(&self) -> Option<Failing> {
-        let is_hiccup = self.purpose == Purpose::Background && self.last - self.first < MIN_TASK_OUTAGE;
-        let is_over = self.last.elapsed() >= REPORTED_FOR || self.has_recovered();
-        (self.failures >= MIN_FAILURES && !is_hiccup && !is_over).then(|| Failing {
+        let Episode { count: failures, first, last } = self.failures;
+        let is_hiccup = self.purpose == Purpose::Background && last - first < MIN_TASK_OUTAGE;
+        let is_over = !self.failures.is_recent() || self.has_recovered();
+        (failures >= MIN_FAILURES && !is_hiccup && !is_over).then(|| Failing {
             purpose: self.purpose,
             name: format!("{} {}", self.method, self.name).trim().to_owned(),
-            failures: self.failures,
-            attempts: self.failures + self.successes_between + self.successes_since,
+            failures,
+            attempts: failures + self.successes_between + self.successes_since,
             last_error: self.last_error.clone(),
             last_kind: self.last_kind,
         })
@@ -222,11 +221,13 @@ impl TaskMonitor {
     }
 
     /// Notes an outcome. Logs the first of several failures in a row, and the success after them.
-    pub fn note_and_log<T, E: Error + 'static>(&self, outcome: &Result<T, E>, was_failing: &mut bool) {
+    pub fn note_and_log<T, E: Error + 'static>(&mut self, outcome: &Result<T, E>) {
         self.note(outcome);
-        match (outcome, std::mem::replace(was_failing, outcome.is_err())) {
-            (Err(error), false) => tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job),
-            (Ok(_), true) => tracing::info!("can {} again", self.job),
+        match outcome {
+            Err(error) if self.outage.begins() => {
+                tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job)
+            }
+            Ok(_) if self.outage.ends() => tracing::info!("can {} again", self.job),
             _ => {}
         }
     }

@@ -15,3 +15,4 @@ pub mod losses;
 pub mod metrics;
 pub mod stalls;
 pub mod traces;
+pub mod trouble;

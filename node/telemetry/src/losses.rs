@@ -10,8 +10,9 @@ use metrics::{Counter, CounterFn};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::trouble::Episode;
+
 const MIN_SECONDS: u32 = 3;
-const REPORTED_FOR: Duration = Duration::from_mins(1);
 
 /// A kind of work that a node can drop. A caller's own limits cause no loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,12 +46,12 @@ pub enum DroppedWork {
 
 /// The recent losses of one node. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct LossTracker(Arc<[Mutex<Option<Episode>>; DroppedWork::ALL.len()]>);
+pub struct LossTracker(Arc<[Mutex<Option<Losses>>; DroppedWork::ALL.len()]>);
 
 /// Losses of one kind, with less than a minute between them.
 #[derive(Clone, Copy, Debug)]
-struct Episode {
-    count: u64,
+struct Losses {
+    episode: Episode,
     /// In how many seconds something was lost, and when the last of these seconds began.
     seconds: u32,
     last_second: Instant,
@@ -114,27 +115,25 @@ impl LossTracker {
     /// The losses that go on, each with its count since it began.
     pub fn ongoing(&self) -> Vec<(DroppedWork, u64)> {
         let report = |loss: DroppedWork| {
-            let episode = self.0[loss as usize].lock().filter(Episode::is_recent)?;
-            (episode.seconds >= MIN_SECONDS || loss.is_reported_at_once()).then_some((loss, episode.count))
+            let Losses { episode, seconds, .. } = self.0[loss as usize].lock().filter(|it| it.episode.is_recent())?;
+            (seconds >= MIN_SECONDS || loss.is_reported_at_once()).then_some((loss, episode.count))
         };
         DroppedWork::ALL.into_iter().filter_map(report).collect()
     }
 
     fn note(&self, loss: DroppedWork, count: u64) {
         let mut known = self.0[loss as usize].lock();
-        known.take_if(|episode| !episode.is_recent());
-        let episode = known.get_or_insert_with(|| Episode { count: 0, seconds: 1, last_second: Instant::now() });
-        episode.count += count;
-        if episode.last_second.elapsed() >= Duration::from_secs(1) {
-            episode.seconds += 1;
-            episode.last_second = Instant::now();
+        known.take_if(|losses| !losses.episode.is_recent());
+        let losses = known.get_or_insert_with(|| Losses {
+            episode: Episode::default(),
+            seconds: 1,
+            last_second: Instant::now(),
+        });
+        losses.episode.add(count);
+        if losses.last_second.elapsed() >= Duration::from_secs(1) {
+            losses.seconds += 1;
+            losses.last_second = Instant::now();
         }
-    }
-}
-
-impl Episode {
-    fn is_recent(&self) -> bool {
-        self.last_second.elapsed() < REPORTED_FOR
     }
 }
 

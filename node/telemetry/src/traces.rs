@@ -35,6 +35,8 @@ use stint_config::TraceConfig;
 
 use self::queue::Queue;
 
+use crate::trouble::Outage;
+
 /// How long the collector may take for a batch of spans.
 const EXPORTED_WITHIN: Duration = Duration::from_secs(5);
 
@@ -195,7 +197,7 @@ fn remote(parent: &TraceContext) -> SpanContext {
 struct Collector {
     client: Client<hyper_rustls::HttpsConnector<hyper_util::client::legacy::connect::HttpConnector>, Full<Bytes>>,
     runtime: Handle,
-    failing: AtomicBool,
+    outage: parking_lot::Mutex<Outage>,
 }
 
 impl Collector {
@@ -209,18 +211,18 @@ impl Collector {
         Ok(Self {
             client: Client::builder(TokioExecutor::new()).build(https),
             runtime: Handle::current(),
-            failing: AtomicBool::new(false),
+            outage: parking_lot::Mutex::default(),
         })
     }
 
     /// Logs once when the collector stops accepting spans, and once when it accepts them again.
     fn log_change(&self, failure: Option<String>) {
-        let was_failing = self.failing.swap(failure.is_some(), Ordering::Relaxed);
+        let mut outage = self.outage.lock();
         match failure {
-            Some(error) if !was_failing => {
+            Some(error) if outage.begins() => {
                 tracing::warn!(error, "traces can't be sent and are dropped (trace.endpoint)");
             }
-            None if was_failing => tracing::info!("traces are sent again"),
+            None if outage.ends() => tracing::info!("traces are sent again"),
             _ => {}
         }
     }

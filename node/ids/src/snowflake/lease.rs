@@ -11,6 +11,7 @@ use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::entropy::random_128;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::id_source::SnowflakeError;
+use stint_telemetry::trouble::Outage;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -116,13 +117,12 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
 
 /// Sends `command` until it is answered.
 async fn submit_until_answered(shared: &Shared, command: &Command, backoff: &mut Backoff) -> Reply {
-    let mut is_failing = false;
+    let mut outage = Outage::default();
     loop {
         match request(shared, command).await {
             Ok(reply) => return reply,
             Err(error) => {
-                if !is_failing {
-                    is_failing = true;
+                if outage.begins() {
                     tracing::warn!(error = %Chain(&error), "could not lease a worker ID; trying again");
                 }
             }

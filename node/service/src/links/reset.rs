@@ -51,11 +51,10 @@ impl ManageLinks {
     }
 
     /// Finishes the resets that any node has left unfinished. Never returns.
-    pub async fn finish_resets(self, monitor: TaskMonitor) {
-        let mut is_failing = false;
+    pub async fn finish_resets(self, mut monitor: TaskMonitor) {
         loop {
             sleep(LOOK_EVERY).await;
-            monitor.note_and_log(&self.continue_resets().await, &mut is_failing);
+            monitor.note_and_log(&self.continue_resets().await);
         }
     }
 

@@ -66,20 +66,20 @@ impl LinkStats {
     /// Makes the missing sums of busy tags; never returns.
     pub async fn keep_sums(self, monitor: TaskMonitor) {
         let looking = async {
-            let mut was_failing = false;
+            let mut monitor = monitor.clone();
             sleep(LOOK_AFTER).await;
             loop {
-                monitor.note_and_log(&self.add_popular_tags().await, &mut was_failing);
+                monitor.note_and_log(&self.add_popular_tags().await);
                 sleep(LOOK_EVERY).await;
             }
         };
         let summing = async {
-            let mut was_failing = false;
+            let mut monitor = monitor.clone();
             loop {
                 self.waiting.has_more.notified().await;
                 let tags = std::mem::take(&mut *self.waiting.tags.lock());
                 for (of, links) in tags {
-                    monitor.note_and_log(&self.sum_missing_days(of, links).await, &mut was_failing);
+                    monitor.note_and_log(&self.sum_missing_days(of, links).await);
                 }
                 sleep(BETWEEN_ROUNDS).await;
             }

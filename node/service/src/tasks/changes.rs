@@ -6,6 +6,7 @@ use std::time::Duration;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::metrics::CacheMetrics;
+use stint_telemetry::trouble::Outage;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -26,7 +27,7 @@ pub async fn follow_changes(
     stop: CancellationToken,
 ) {
     let mut last_read = clock.monotonic();
-    let mut is_failing = false;
+    let mut outage = Outage::default();
     loop {
         let began = clock.monotonic();
         let outcome = tokio::select! {
@@ -44,12 +45,11 @@ pub async fn follow_changes(
         match failure {
             None => {
                 last_read = began;
-                if std::mem::take(&mut is_failing) {
+                if outage.ends() {
                     tracing::info!("the change record can be read again");
                 }
             }
-            Some(error) if !is_failing => {
-                is_failing = true;
+            Some(error) if outage.begins() => {
                 tracing::warn!(error, "can't read the change record; cached links may be outdated");
             }
             Some(_) => {}
