@@ -37,10 +37,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::attempts::{ATTEMPT_TIMEOUT, Retry};
 use self::endpoints::Endpoints;
-use self::error::RemoteError;
+use self::error::{NoAnswer, RemoteError};
 use self::seen::Seen;
 use super::audit;
-use super::channel::Channel;
+use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
 use super::recent_entries::Progress;
 use super::rpc::{

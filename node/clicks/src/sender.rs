@@ -135,7 +135,7 @@ async fn pause(collector: &Collector, time: Duration) {
 }
 
 impl Delivery {
-    pub(super) const fn new(
+    pub(super) fn new(
         process: u128,
         stream: Option<ClickStream>,
         is_stream_behind: Arc<AtomicBool>,

@@ -119,7 +119,7 @@ mod tests {
         let [(Some("database"), Review::Ended { count: 3, first_at, last_at })] = episodes.review()[..] else {
             panic!("the episode hasn't ended");
         };
-        assert!(first_at <= last_at && last_at <= now());
+        assert!(first_at <= last_at && last_at <= time_of(Instant::now()));
         assert!(episodes.begins("database"), "a new episode begins");
     }
 

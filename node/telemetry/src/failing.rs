@@ -225,7 +225,7 @@ impl TaskMonitor {
         self.note(outcome);
         match outcome {
             Err(error) if self.outage.begins() => {
-                tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job)
+                tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job);
             }
             Ok(_) if self.outage.ends() => tracing::info!("can {} again", self.job),
             _ => {}

@@ -170,7 +170,7 @@ mod tests {
             connections.increment(1);
         }
         assert_eq!(registry.losses.ongoing(), [(DroppedWork::Connections, 52)]);
-        advance(REPORTED_FOR).await;
+        advance(Duration::from_mins(1)).await;
         connections.increment(1);
         assert_eq!(registry.losses.ongoing(), []);
         assert!(registry.render().contains("stint_dropped_total{what=\"connections\"} 53"));

@@ -6,13 +6,13 @@ mod layout;
 mod recovery;
 #[cfg(test)]
 mod tests;
-mod view;
 
 use serde_json::Value;
+use stint_api::http::wire::cluster::ClusterResponse;
+use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::Listed;
 use stint_model::ports::coordination::{CoordinationError, MemberChange, MemberError};
 use stint_model::ports::id_source;
-use view::Cluster;
 
 pub(super) use self::export::rehearse_import;
 use super::error::ClientError;
@@ -138,10 +138,10 @@ async fn status(json: bool, access: &GroupAccess, console: &mut Console<'_>) -> 
 }
 
 /// The status of the group, both parsed and as JSON text.
-async fn read_status(access: &GroupAccess) -> anyhow::Result<(Cluster, String)> {
+async fn read_status(access: &GroupAccess) -> anyhow::Result<(ClusterResponse, String)> {
     Ok(match access {
         GroupAccess::Allocators(allocators) => {
-            let cluster = Cluster::from(allocators.tested_status(&Listed::All).await?);
+            let cluster = ClusterResponse::new(allocators.tested_status(&Listed::All).await?, SystemClock.unix_ms());
             let shown = serde_json::to_string(&cluster)?;
             (cluster, shown)
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::ports::click_queue::ClickChunk;
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::link_store::StoreError;
 use stint_telemetry::metrics::Registry;

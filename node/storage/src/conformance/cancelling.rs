@@ -7,14 +7,13 @@ use std::task::Poll;
 
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::on_domain::OnDomain;
-use stint_model::ports::click_queue::ChunkId;
 use stint_model::ports::click_store::ClickStore;
 use stint_model::ports::link_store::{Edit, LinkChange, ListQuery};
 
 use super::clicks::{count_all, reset};
 use super::queueing::enqueue;
 use super::searching::{found, index_all};
-use super::{Store, at, insert, key, limited, new};
+use super::{Store, insert, key, limited, new};
 
 /// Everything that uses a transaction in one of the stores.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +59,6 @@ impl Request {
 
     async fn send(self, store: &dyn Store, clicks: &dyn ClickStore, number: u16) {
         let (link, owner) = (key(number.into()), Some(OwnerId(1)));
-        let chunk = |process| ChunkId { process, seq: number.into() };
         let page = ListQuery { owner, tag: None, domain: OnDomain::Any, deleted: false, after: None, limit: 2 };
         match self {
             Self::Create => insert(store, [new(100_000 + link.get())]).await,

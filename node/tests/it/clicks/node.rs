@@ -19,7 +19,7 @@ use stint_model::domain::statistics::retention::StoredRetention;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, Counted, TransactionTime};
+use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::click_store::{
     ClickStore, ClickTotals, HistoryQuery, Reset, ResetProgress, Salt, SumsOf, Sweep,
 };

@@ -1,88 +1,46 @@
 //! `/api/v1/namespaces`: creates, lists, shows and changes namespaces for IDs.
 
-mod kinds;
-
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use kinds::{KindBody, NamespaceKind, PeriodLength};
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Shape};
-use stint_idgen::scramble;
+use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::permit::{Administer, UseIds};
-use stint_model::ports::coordination::{NamespaceReport, NamespaceStatus};
-use stint_service::namespaces::{Created, INT53_LIMIT, NamespaceChange, NamespaceSettings, Rest};
+use stint_model::ports::coordination::NamespaceReport;
+use stint_service::namespaces::{Created, NamespaceChange, NamespaceSettings};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, Query, double_option, namespace_name, page_size};
 use crate::http::state::IdApi;
-use crate::http::wire::int64::capped;
+use crate::http::wire::namespaces::kinds::{NamespaceKind, PeriodLength};
+use crate::http::wire::namespaces::settings::request_with_settings;
+use crate::http::wire::namespaces::{NamespaceResponse, NamespaceSettingsBody};
 
-/// A request for a namespace.
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
-pub(crate) struct CreateNamespaceRequest {
-    /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
-    #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
-    name: String,
-    /// What its IDs look like. The default is `counter`. Of the settings below, a periodic namespace takes `digits`,
-    /// `period`, `time_zone` and `quota`, and a scrambled one `digits`, `quota` and `max_block`.
-    #[serde(default)]
-    kind: NamespaceKind,
-    /// The digits of a scrambled ID, 6 to 18. Or those of the counter in a periodic ID: at most 10 for a day, 12 for a
-    /// month, and 14 for a year.
-    #[schema(minimum = 1, maximum = 18, example = json!(null))]
-    digits: Option<u64>,
-    /// When the counter of a periodic namespace starts again.
-    period: Option<PeriodLength>,
-    /// The IANA name of the time zone in which periods begin, such as `Europe/Berlin`. The default is `UTC`.
-    #[schema(example = json!(null))]
-    time_zone: Option<String>,
-    /// The first ID, before `offset` is added. The default is 1.
-    #[schema(example = json!(null))]
-    start: Option<u64>,
-    /// The distance between neighbouring IDs. Separate clusters can share a namespace if all use the same stride.
-    /// The default is 1.
-    #[schema(minimum = 1, example = json!(null))]
-    stride: Option<u64>,
-    /// What remains of each ID when it is divided by `stride`. Clusters with different remainders share no ID, whatever
-    /// their `start`.
-    #[schema(example = json!(null))]
-    remainder: Option<u64>,
-    /// Instead of `remainder`: what is added to `start`, from 0 to `stride` - 1. Different offsets keep clusters apart
-    /// only if all have the same `start`.
-    #[schema(example = json!(null))]
-    offset: Option<u64>,
-    /// How many IDs nodes can receive in total. Null means no limit.
-    #[schema(minimum = 1)]
-    quota: Option<u64>,
-    /// Whether all IDs stay below 2^53, so that JavaScript can represent them exactly.
-    #[serde(default)]
-    int53: bool,
-    /// The highest ID, such as 2147483647 for an `INT` column.
-    #[schema(example = json!(null))]
-    max: Option<u64>,
-    /// The most IDs that a node reserves at once. A node that stops loses up to two such blocks.
-    #[schema(minimum = 1, maximum = 1_073_741_824, example = json!(null))]
-    max_block: Option<u64>,
-    /// Whether IDs rise in the order of the requests, on all nodes. Each request then waits for the allocators, and
-    /// fails while they are down.
-    #[serde(default)]
-    ordered: bool,
-    /// For numbers that people read: IDs are ordered, and only a lost answer or a failover leaves a gap. A restore pauses
-    /// the namespace, and a rollback of the allocators' disks that nobody reports repeats IDs.
-    #[serde(default)]
-    compact: bool,
-    /// After a restore, a new namespace without room to skip IDs begins paused, because it may have issued some before.
-    /// Set this if you know that it never existed. Don't set it in a script that runs again after a restore.
-    #[serde(default)]
-    never_existed: bool,
+request_with_settings! {
+    /// A request for a namespace.
+    struct CreateNamespaceRequest {
+        /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
+        #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
+        name: String,
+        /// What its IDs look like. The default is `counter`. Of the settings below, a periodic namespace takes `digits`,
+        /// `period`, `time_zone` and `quota`, and a scrambled one `digits`, `quota` and `max_block`.
+        #[serde(default)]
+        kind: NamespaceKind,
+        /// The digits of a scrambled ID, 6 to 18. Or those of the counter in a periodic ID: at most 10 for a day, 12 for a
+        /// month, and 14 for a year.
+        #[schema(minimum = 1, maximum = 18, example = json!(null))]
+        digits: Option<u64>,
+        /// When the counter of a periodic namespace starts again.
+        period: Option<PeriodLength>,
+        /// The IANA name of the time zone in which periods begin, such as `Europe/Berlin`. The default is `UTC`.
+        #[schema(example = json!(null))]
+        time_zone: Option<String>,
+    }
 }
 
 /// A change to a namespace. Fields left out stay as they are.
@@ -110,72 +68,6 @@ pub(crate) struct UpdateNamespaceRequest {
     retired: Option<bool>,
 }
 
-/// The settings of a namespace.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct NamespaceSettingsBody {
-    /// Its name.
-    name: String,
-    #[serde(flatten)]
-    counter: CounterBody,
-    #[serde(flatten)]
-    kind: KindBody,
-}
-
-/// Which IDs a namespace has, and how nodes get them.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct CounterBody {
-    /// The first ID, before `offset` is added.
-    start: u64,
-    /// All IDs are below this number. The highest limit, 2^63, is reported as 2^63 - 1.
-    limit: u64,
-    /// The distance between neighbouring IDs.
-    stride: u64,
-    /// What is added to `start`.
-    offset: u64,
-    /// What remains of each ID when it is divided by `stride`. Clusters that share the namespace need different ones.
-    remainder: u64,
-    /// The most IDs that a node reserves at once.
-    max_block: u64,
-    /// How many IDs nodes can receive in total. Null means no limit.
-    quota: Option<u64>,
-    /// Whether all IDs stay below 2^53, so that JavaScript can represent them exactly.
-    int53: bool,
-    /// Whether IDs rise in the order of the requests.
-    ordered: bool,
-    /// Present and true if only a lost answer or a failover leaves a gap.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    compact: Option<bool>,
-}
-
-/// A namespace and the use of its IDs: `granted = live + used + returned + lost`.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct NamespaceResponse {
-    #[serde(flatten)]
-    settings: NamespaceSettingsBody,
-    /// The pattern that its name matches, such as `tickets.*`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pattern: Option<String>,
-    /// Whether the namespace issues no IDs, because it is unknown after a restore which IDs were already issued.
-    paused: bool,
-    /// Whether an admin has retired the namespace, so that it issues no IDs.
-    retired: bool,
-    /// The lowest ID that a node can still receive, or `limit` if there is none. For a scrambled namespace, it is
-    /// a counter.
-    floor: u64,
-    /// How many IDs nodes can still receive within the quota. For a periodic namespace, only the current period counts.
-    left: u64,
-    /// How many IDs nodes have received.
-    granted: u64,
-    /// How many of the granted IDs belong to running nodes.
-    live: u64,
-    /// How many of the granted IDs were issued.
-    used: u64,
-    /// How many of the granted IDs will never be issued, because their node has stopped.
-    returned: u64,
-    /// How many of the granted IDs belonged to nodes that were lost. They were issued, or never will be.
-    lost: u64,
-}
-
 /// A page of namespaces.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ListNamespacesResponse {
@@ -195,67 +87,6 @@ pub(crate) struct ListNamespacesParams {
     /// The maximum number of namespaces, 1 to 1,000. The default is 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
-}
-
-impl CounterBody {
-    pub(super) fn new(spec: &NamespaceSpec, ordered: bool, compact: bool) -> Self {
-        let &NamespaceSpec { start, limit, stride, offset, quota, max_block } = spec;
-        let (remainder, int53) = (spec.remainder(), limit <= INT53_LIMIT);
-        Self {
-            start,
-            limit: capped(limit),
-            stride: capped(stride),
-            offset,
-            remainder,
-            max_block,
-            quota: quota.map(capped),
-            int53,
-            ordered,
-            compact: compact.then_some(true),
-        }
-    }
-}
-
-impl NamespaceSettingsBody {
-    fn new(name: NamespaceName, mut spec: NamespaceSpec, ordered: bool, compact: bool, shape: Option<Shape>) -> Self {
-        // Scrambled IDs are encrypted counters, and `spec` has the range of the counters. Show the range of the IDs.
-        if let Some(Shape::Scrambled { digits }) = shape
-            && let Some(ids) = scramble::ids(digits)
-        {
-            (spec.start, spec.limit) = (ids.start, ids.end);
-        }
-        let kind = shape.map(KindBody::from).unwrap_or_default();
-        Self { name: name.into(), counter: CounterBody::new(&spec, ordered, compact), kind }
-    }
-}
-
-impl NamespaceResponse {
-    /// The namespace at `now_ms`, in Unix milliseconds.
-    pub(super) fn new(report: NamespaceReport, now_ms: u64) -> Self {
-        let Rest { floor, left, .. } = Rest::of(&report, now_ms);
-        let NamespaceReport {
-            status: NamespaceStatus { name, spec, totals, ordered, .. },
-            paused,
-            retired,
-            shape,
-            pattern,
-            compact,
-            ..
-        } = report;
-        Self {
-            settings: NamespaceSettingsBody::new(name, spec, ordered, compact, shape),
-            pattern: pattern.map(|prefix| format!("{prefix}*")),
-            paused,
-            retired,
-            floor: capped(floor),
-            left: capped(left),
-            granted: totals.granted,
-            live: totals.live,
-            used: totals.used,
-            returned: totals.returned,
-            lost: totals.lost,
-        }
-    }
 }
 
 /// Create a namespace
@@ -284,24 +115,11 @@ pub(crate) async fn create_namespace(
     JsonBody(request): JsonBody<CreateNamespaceRequest>,
 ) -> Result<(StatusCode, Json<NamespaceSettingsBody>), Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let name = namespace_name("name", request.name)?;
-    let settings = NamespaceSettings {
-        kind: request.kind.into(),
-        digits: request.digits,
-        period: request.period.map(Into::into),
-        time_zone: request.time_zone,
-        start: request.start,
-        stride: request.stride,
-        offset: request.offset,
-        remainder: request.remainder,
-        max_block: request.max_block,
-        quota: request.quota,
-        int53: request.int53,
-        max: request.max,
-        ordered: request.ordered,
-        compact: request.compact,
-        never_existed: request.never_existed,
-    };
+    let counter = request.settings();
+    let CreateNamespaceRequest { name, kind, digits, period, time_zone, .. } = request;
+    let name = namespace_name("name", name)?;
+    let settings =
+        NamespaceSettings { kind: kind.into(), digits, period: period.map(Into::into), time_zone, ..counter };
     let Created { spec, shape, ordered, is_new } = api.create_namespace(&admin, &name, settings).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(NamespaceSettingsBody::new(name, spec, ordered, request.compact, shape))))

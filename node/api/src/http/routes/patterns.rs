@@ -14,60 +14,24 @@ use stint_service::namespaces::NamespaceSettings;
 use stint_service::patterns::{PatternChange, PatternReport, prefix_of};
 use utoipa::ToSchema;
 
-use super::namespaces::CounterBody;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, namespace_name};
 use crate::http::state::IdApi;
 use crate::http::wire::int64::capped;
+use crate::http::wire::namespaces::CounterBody;
+use crate::http::wire::namespaces::settings::request_with_settings;
 
-/// A request for a pattern. The other fields are the settings of each of its namespaces.
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
-pub(crate) struct CreatePatternRequest {
-    /// The beginning of the namespaces' names, up to a `.`, `-` or `_`, followed by `*`.
-    #[schema(pattern = r"^[a-z][a-z0-9._-]{0,62}[._-]\*$", example = "tickets.*")]
-    pattern: String,
-    /// How many namespaces it may have. This room is set aside from the limit of 10,000 namespaces.
-    #[schema(default = 1000, maximum = 10_000)]
-    max_namespaces: Option<u32>,
-    /// The first ID, before `offset` is added. The default is 1.
-    #[schema(example = json!(null))]
-    start: Option<u64>,
-    /// The distance between neighbouring IDs.
-    /// The default is 1.
-    #[schema(minimum = 1, example = json!(null))]
-    stride: Option<u64>,
-    /// What remains of each ID when it is divided by `stride`.
-    #[schema(example = json!(null))]
-    remainder: Option<u64>,
-    /// Instead of `remainder`: what is added to `start`, from 0 to `stride` - 1.
-    #[schema(example = json!(null))]
-    offset: Option<u64>,
-    /// How many IDs nodes can receive of each namespace. Null means no limit.
-    #[schema(minimum = 1)]
-    quota: Option<u64>,
-    /// Whether all IDs stay below 2^53, so that JavaScript can represent them exactly.
-    #[serde(default)]
-    int53: bool,
-    /// The highest ID.
-    #[schema(example = json!(null))]
-    max: Option<u64>,
-    /// The most IDs that a node reserves at once.
-    #[schema(minimum = 1, maximum = 1_073_741_824, example = json!(null))]
-    max_block: Option<u64>,
-    /// Whether the IDs of each namespace rise in the order of the requests.
-    #[serde(default)]
-    ordered: bool,
-    /// For numbers that people read: IDs are ordered, and only a lost answer or a failover leaves a gap. A restore pauses
-    /// the namespace, and a rollback of the allocators' disks that nobody reports repeats IDs.
-    #[serde(default)]
-    compact: bool,
-    /// After a restore, a new pattern without room to skip IDs begins paused, because it may have issued some before.
-    /// Set this if you know that it never existed. Don't set it in a script that runs again after a restore.
-    #[serde(default)]
-    never_existed: bool,
+request_with_settings! {
+    /// A request for a pattern. The other fields are the settings of each of its namespaces.
+    struct CreatePatternRequest {
+        /// The beginning of the namespaces' names, up to a `.`, `-` or `_`, followed by `*`.
+        #[schema(pattern = r"^[a-z][a-z0-9._-]{0,62}[._-]\*$", example = "tickets.*")]
+        pattern: String,
+        /// How many namespaces it may have. This room is set aside from the limit of 10,000 namespaces.
+        #[schema(default = 1000, maximum = 10_000)]
+        max_namespaces: Option<u32>,
+    }
 }
 
 /// A change to a pattern. Fields left out stay as they are.
@@ -152,14 +116,7 @@ pub(crate) async fn create_pattern(
     JsonBody(request): JsonBody<CreatePatternRequest>,
 ) -> Result<(StatusCode, Json<PatternResponse>), Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let CreatePatternRequest { start, stride, remainder, offset, quota, int53, max, max_block, ordered, .. } = request;
-    let counter = NamespaceSettings {
-        compact: request.compact,
-        never_existed: request.never_existed,
-        ..NamespaceSettings::default()
-    };
-    let settings =
-        NamespaceSettings { start, stride, offset, remainder, max_block, quota, int53, max, ordered, ..counter };
+    let settings = request.settings();
     let (status, created) = api.patterns.create(&admin, &request.pattern, &settings, request.max_namespaces).await?;
     let pattern = PatternReport { status, compact: request.compact };
     Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(pattern.into())))

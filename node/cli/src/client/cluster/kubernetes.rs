@@ -63,7 +63,7 @@ async fn founded_group(access: &GroupAccess, console: &mut Console<'_>) -> anyho
     loop {
         let missing = match read_status(access).await {
             Ok((cluster, _)) => match cluster.members.iter().find(|member| member.lag.is_none()) {
-                None => return Ok(cluster.id),
+                None => return Ok(cluster.cluster_id),
                 Some(member) => format!("member {} doesn't answer", member.node_id),
             },
             Err(error) => format!("{error:#}"),

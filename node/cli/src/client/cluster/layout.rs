@@ -6,11 +6,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use stint_idgen::allocator::NamespaceTotals;
+use stint_api::http::wire::cluster::{ClusterResponse, MemberResponse, Role};
+use stint_api::http::wire::namespaces::NamespaceResponse;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::coordination::Condition;
 
-use super::view::{Cluster, Member, MemberRole, Namespace};
 use crate::client::table::{Align, Table, printable};
 
 /// A healthy member can lack this many log entries for a moment.
@@ -18,11 +18,11 @@ const HEALTHY_LAG: u64 = 100;
 /// How many paused namespaces the status lists by name.
 const NAMED: usize = 5;
 
-pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
+pub(super) fn lines(cluster: &ClusterResponse) -> Vec<String> {
     let number = |index: Option<u64>| index.map_or_else(|| "-".to_owned(), |index| index.to_string());
     let leader = cluster.leader.map_or_else(|| "none".to_owned(), |leader| format!("node {leader}"));
     let mut lines = vec![
-        format!("cluster  {}", printable(&cluster.id)),
+        format!("cluster  {}", printable(&cluster.cluster_id)),
         format!("leader   {leader} (term {}), as node {} knows it", cluster.term, cluster.node_id),
         format!("log      {}, applied {}", number(cluster.last_log_index), number(cluster.last_applied_index)),
         format!("workers  {} with a lease", cluster.worker_leases),
@@ -37,19 +37,19 @@ pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
     lines.push(String::new());
     lines.extend(namespaces(&cluster.namespaces).lines());
     lines.push(String::new());
-    let names = cluster.namespaces.iter().filter(|it| it.paused && !it.retired).map(|it| printable(&it.name));
+    let names = cluster.namespaces.iter().filter(|it| it.paused && !it.retired).map(|it| printable(&it.settings.name));
     lines.extend(paused(&names.collect::<Vec<_>>()));
     lines.push(verdict(cluster));
     lines
 }
 
-fn members(cluster: &Cluster) -> Table {
+fn members(cluster: &ClusterResponse) -> Table {
     let [left, right] = [Align::Left, Align::Right];
     let mut table = Table::new([("NODE", right), ("ADDRESS", left), ("ROLE", left), ("BEHIND", right), ("", left)]);
     for member in &cluster.members {
         let role = match member.role {
-            MemberRole::Voter => "voter",
-            MemberRole::Learner => "learner",
+            Role::Voter => "voter",
+            Role::Learner => "learner",
         };
         let address = if member.address.is_empty() { "-" } else { &member.address };
         let behind = member.lag.map_or_else(|| "?".to_owned(), |lag| lag.to_string());
@@ -65,13 +65,13 @@ fn members(cluster: &Cluster) -> Table {
 }
 
 /// The table of namespaces. A pattern's namespaces are summed in one row, and only get their own rows if paused.
-fn namespaces(namespaces: &[Namespace]) -> Table {
+fn namespaces(namespaces: &[NamespaceResponse]) -> Table {
     let numbers = ["FROM", "TO", "FLOOR", "GRANTED", "LIVE", "USED", "RETURNED", "LOST"];
     let [from, to, floor, granted, live, used, returned, lost] = numbers.map(|name| (name, Align::Right));
     let mut table = Table::new([("NAMESPACE", Align::Left), from, to, floor, granted, live, used, returned, lost]);
     let mut patterns = BTreeMap::<&str, [u128; 5]>::new();
     for n in namespaces {
-        let NamespaceTotals { granted, live, used, returned, lost } = n.totals;
+        let NamespaceResponse { granted, live, used, returned, lost, .. } = *n;
         if let Some(pattern) = n.pattern.as_deref() {
             let sums = patterns.entry(pattern).or_default();
             for (sum, count) in sums.iter_mut().zip([granted, live, used, returned, lost]) {
@@ -82,8 +82,9 @@ fn namespaces(namespaces: &[Namespace]) -> Table {
             }
         }
         let [from, to, floor, granted, live, used, returned, lost] =
-            [n.start, n.limit, n.floor, granted, live, used, returned, lost].map(|count| count.to_string());
-        table.row(&[n.name.clone(), from, to, floor, granted, live, used, returned, lost]);
+            [n.settings.counter.start, n.settings.counter.limit, n.floor, granted, live, used, returned, lost]
+                .map(|count| count.to_string());
+        table.row(&[n.settings.name.clone(), from, to, floor, granted, live, used, returned, lost]);
     }
     for (pattern, sums) in patterns {
         let [name, from, to, floor] = [pattern, "-", "-", "-"].map(str::to_owned);
@@ -94,9 +95,9 @@ fn namespaces(namespaces: &[Namespace]) -> Table {
 }
 
 /// The last line. It says whether the group is healthy, or lists the problems, the worst first.
-fn verdict(cluster: &Cluster) -> String {
+fn verdict(cluster: &ClusterResponse) -> String {
     let of_role = |role| cluster.members.iter().filter(move |member| member.role == role);
-    let voters = of_role(MemberRole::Voter).count();
+    let voters = of_role(Role::Voter).count();
     let mut problems = Vec::new();
     if cluster.audit_violations > 0 {
         problems.push(format!(
@@ -114,8 +115,8 @@ fn verdict(cluster: &Cluster) -> String {
         problems.push(format!("the group commits nothing, so nodes get no new IDs ({})", printable(error)));
     }
     if cluster.is_leaders_view() {
-        problems.extend(trailing_voters(&of_role(MemberRole::Voter).collect::<Vec<_>>(), cluster.node_id));
-        let trailing = of_role(MemberRole::Learner).filter(|learner| is_behind(learner));
+        problems.extend(trailing_voters(&of_role(Role::Voter).collect::<Vec<_>>(), cluster.node_id));
+        let trailing = of_role(Role::Learner).filter(|learner| is_behind(learner));
         problems.extend(trailing.map(|learner| format!("learner {} {}", learner.node_id, condition(learner))));
     } else {
         let recovering = cluster.members.iter().filter(|member| member.recovering);
@@ -158,7 +159,7 @@ fn round_trip_advice(needed_ms: u64) -> String {
     format!("set cluster.round_trip to {needed_ms}ms on all allocators and nodes")
 }
 
-fn wrong_clocks(cluster: &Cluster) -> Vec<String> {
+fn wrong_clocks(cluster: &ClusterResponse) -> Vec<String> {
     let wrong = cluster.members.iter().filter_map(|member| {
         let ms = member.clock_offset_ms.filter(|ms| ms.unsigned_abs() > Condition::CLOCK_TOLERANCE_MS)?;
         let side = if ms > 0 { "ahead of" } else { "behind" };
@@ -175,9 +176,9 @@ fn wrong_clocks(cluster: &Cluster) -> Vec<String> {
 }
 
 /// The warning after a transfer, if a priority will undo it.
-pub(super) fn preferred_voter(cluster: &Cluster) -> Option<String> {
+pub(super) fn preferred_voter(cluster: &ClusterResponse) -> Option<String> {
     let leader = cluster.members.iter().find(|member| cluster.leader == Some(member.node_id))?;
-    let voters = cluster.members.iter().filter(|member| member.role == MemberRole::Voter);
+    let voters = cluster.members.iter().filter(|member| member.role == Role::Voter);
     let best =
         voters.max_by_key(|voter| voter.leader_priority).filter(|it| it.leader_priority > leader.leader_priority)?;
     Some(format!(
@@ -200,7 +201,7 @@ pub(super) fn paused(names: &[String]) -> Option<String> {
 }
 
 /// If voters lag behind or are unreachable, says how many more can fail.
-fn trailing_voters(voters: &[&Member], leader: u64) -> Option<String> {
+fn trailing_voters(voters: &[&MemberResponse], leader: u64) -> Option<String> {
     let trailing: Vec<_> =
         voters.iter().filter(|voter| (voter.node_id != leader || voter.stuck) && is_behind(voter)).collect();
     let described: Vec<_> =
@@ -215,11 +216,11 @@ fn trailing_voters(voters: &[&Member], leader: u64) -> Option<String> {
     (!trailing.is_empty()).then(|| format!("{tolerable}: {}", described.join(", ")))
 }
 
-fn is_behind(member: &Member) -> bool {
+fn is_behind(member: &MemberResponse) -> bool {
     member.lag.is_none_or(|lag| lag > HEALTHY_LAG)
 }
 
-fn condition(member: &Member) -> String {
+fn condition(member: &MemberResponse) -> String {
     match member.lag {
         _ if member.recovering => "may have lost entries, and needs the other members to catch up".to_owned(),
         _ if member.stuck => "runs but takes no entries (check its disk and its log)".to_owned(),

@@ -6,7 +6,14 @@ use super::*;
 
 fn member(node_id: u64, role: &str, lag: Option<u64>) -> Value {
     json!({ "node_id": node_id, "address": format!("allocator-{node_id}:7101"), "incarnation": "00", "role": role,
-        "matched_index": lag.map(|lag| 1200 - lag), "lag": lag })
+        "matched_index": lag.map(|lag| 1200 - lag), "lag": lag, "recovering": false, "stuck": false,
+        "cannot_call_leader": false })
+}
+
+fn namespace(name: &str, start: u64, floor: u64, [granted, live, used, returned, lost]: [u64; 5]) -> Value {
+    json!({ "name": name, "kind": "counter", "start": start, "limit": 900, "stride": 1, "offset": 0, "remainder": 0,
+        "max_block": 64, "int53": true, "ordered": false, "paused": false, "floor": floor, "left": 900 - floor,
+        "granted": granted, "live": live, "used": used, "returned": returned, "lost": lost })
 }
 
 /// A group, as described by its node 1.
@@ -15,8 +22,7 @@ fn group(leader: Option<u64>, members: &[Value]) -> Value {
         members.iter().filter(|member| member["role"] == "voter").map(|member| &member["node_id"]).collect();
     json!({ "cluster_id": "ab", "node_id": 1, "leader": leader, "term": 3, "last_log_index": 1200,
         "last_applied_index": 1200, "voters": voters, "members": members, "worker_leases": 2, "audit_violations": 0,
-        "namespaces": [{ "name": "links", "start": 0, "limit": 900, "floor": 100, "granted": 100, "live": 64,
-            "used": 30, "returned": 2, "lost": 4 }] })
+        "time_ahead_ms": 0, "namespaces": [namespace("links", 0, 100, [100, 64, 30, 2, 4])] })
 }
 
 fn voters(lags: &[Option<u64>]) -> Vec<Value> {
@@ -58,8 +64,10 @@ fn a_group_is_shown_with_its_members_and_namespaces() {
 #[test]
 fn the_namespaces_of_a_pattern_share_a_line_unless_they_are_paused() {
     let tenant = |name: &str, paused: bool| {
-        json!({ "name": name, "pattern": "t.*", "paused": paused, "start": 1, "limit": 900, "floor": 11,
-            "granted": 10, "live": 4, "used": 3, "returned": 2, "lost": 1 })
+        let mut tenant = namespace(name, 1, 11, [10, 4, 3, 2, 1]);
+        tenant["pattern"] = "t.*".into();
+        tenant["paused"] = paused.into();
+        tenant
     };
     let mut cluster = group(Some(1), &voters(&[Some(0)]));
     cluster["namespaces"] = json!([tenant("t.a", false), tenant("t.b", true), tenant("t.c", false)]);

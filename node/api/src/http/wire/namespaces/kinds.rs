@@ -34,7 +34,7 @@ pub(crate) enum PeriodLength {
 }
 
 /// The kind of a namespace, and its settings.
-#[derive(Debug, Default, Serialize, ToSchema)]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub(crate) struct KindBody {
     /// What its IDs look like.
     kind: NamespaceKind,
