@@ -125,9 +125,9 @@ pub enum Command {
         /// The data directory's random identity.
         incarnation: u128,
     },
-    /// In every namespace, skips the IDs that may have been granted already but are missing from the data, because the
-    /// group may have started from an older copy of it. How many are skipped depends on the time since the previous log
-    /// entry.
+    /// Skips the IDs that may have been granted already but are missing from the data, because the group may have
+    /// started from an older copy of it. How many are skipped depends on the time since the previous log entry. Compact
+    /// and periodic namespaces skip none, and a restore pauses them instead.
     SkipAhead {
         /// Whether the data is known to be a copy, such as a restored backup. Many more IDs are skipped then.
         restored: bool,

@@ -1,8 +1,18 @@
 //! Compact namespaces: ordered namespaces for numbers that people read, such as those of tickets.
 //!
-//! **Invariant: a compact namespace's counter rises only when IDs are taken or an operator raises it.** A restart skips
-//! nothing, and a known loss of log entries pauses the namespace. So after a rollback that nobody notices, its IDs
-//! repeat.
+//! **Invariant: a compact namespace's counter rises only when IDs are taken or an operator raises it.** So it does
+//! without everything that leaves gaps in other namespaces:
+//!
+//! - **No blocks.** A node that stops would lose the rest of its block. Each request sends
+//!   [`TakeCompact`](crate::allocator::Command::TakeCompact) instead, for just the IDs that it needs.
+//! - **No windows.** The leader commits each such command, even with `cluster.ordered_window`, because a new leader
+//!   would begin after the old one's window.
+//! - **No early retries.** While the group is only slow, a node waits for its answer instead of asking another member,
+//!   which would take further IDs.
+//! - **No skips.** A restart skips nothing, and a known loss of log entries pauses the namespace until an operator says
+//!   where it continues. So after a rollback that nobody notices, its IDs repeat.
+//!
+//! What can still leave a gap is an answer that is lost, for example in a failover.
 
 use std::collections::BTreeSet;
 

@@ -12,7 +12,7 @@
 //!
 //! Skipped IDs are gaps, and don't count against quotas. For a restore or a repair, the leader normally commits
 //! `RecoverFrom`, which `recovery` applies with the sizes from this file. [`State::restore`] and [`State::repair`] apply
-//! the older commands, which stored logs and groups with an older member still use.
+//! the older commands, which stored logs still have.
 
 use std::collections::BTreeSet;
 
@@ -111,8 +111,8 @@ impl State {
         self.clock_ms.saturating_sub(if time_ms == 0 { OLDEST_COPY_MS } else { time_ms })
     }
 
-    /// Makes every namespace skip the IDs that may have been granted since `last_ms`, the timestamp of the previous
-    /// entry.
+    /// Skips the IDs that may have been granted since `last_ms`, the timestamp of the previous entry. Compact and
+    /// periodic namespaces never skip: if the data is `restored`, they are paused.
     pub(super) fn skip_ahead(&mut self, last_ms: u64, restored: bool) -> Reply {
         let since_ms = self.clock_ms.saturating_sub(last_ms);
         let links = NamespaceName::links();
