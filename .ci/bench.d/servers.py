@@ -118,10 +118,10 @@ def processes():
             pass
 
 
-def answers(port):
+def answers(port, host="127.0.0.1"):
     """Whether a server accepts connections."""
     try:
-        socket.create_connection(("127.0.0.1", port), 1).close()
+        socket.create_connection((host, port), 1).close()
         return True
     except OSError:
         return False

@@ -11,6 +11,7 @@ use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, Dial, TcpDialer};
 use stint_model::ports::coordination::{Allocator as _, ClusterStatus, MemberChange, MemberStatus};
+use stint_testbed::allocator::{Member, peers};
 use stint_testbed::process::Process;
 
 use crate::network::Network;
@@ -101,17 +102,13 @@ impl Cluster {
     /// Starts the allocator on the machine with the index `seat`.
     pub(crate) fn start(&mut self, seat: usize, bootstrap: bool) -> anyhow::Result<()> {
         let host = host(seat);
-        let peer = |(at, seat): (usize, &Seat)| format!("{}={}", seat.node_id, address(&self.network, at));
-        let peers: Vec<_> = self.seats.iter().enumerate().map(peer).collect();
+        let members = self.seats.iter().enumerate().map(|(at, seat)| (seat.node_id, self.address(at)));
         let [listen, admin] = [PORT, 9464].map(|port| format!("{}:{port}", self.network.address(host)));
         let Seat { node_id, data, log, environment, .. } = &self.seats[seat];
-        let (node_id, data) = (node_id.to_string(), data.display().to_string());
-        let mut arguments = vec!["allocator", "--node-id", &node_id, "--listen", &listen, "--admin-listen", &admin];
-        arguments.extend(["--data-dir", &data]);
-        let peers = peers.join(",");
-        if bootstrap {
-            arguments.extend(["--bootstrap", "--peers", &peers]);
-        }
+        let peers = bootstrap.then(|| peers(members));
+        let member = Member { node_id: *node_id, listen: &listen, admin_listen: &admin, data, peers };
+        let arguments = member.arguments(if bootstrap { &["--bootstrap"] } else { &[] });
+        let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
         let window = ("STINT_CLUSTER__ORDERED_WINDOW".to_owned(), WINDOW.to_string());
         let environment: Vec<_> = environment.iter().cloned().chain([Self::secret(), window]).collect();
         let process =

@@ -1,6 +1,7 @@
 //! Starts real servers for the tests, the chaos runs and the benchmarks. Each has its own ports and directory, and ends
 //! when its handle is dropped. `make test` and `make test-interop` install their programs.
 
+pub mod allocator;
 pub mod countries;
 pub mod faults;
 pub mod http;

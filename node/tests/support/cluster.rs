@@ -6,6 +6,7 @@ use std::process::Output;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use serde_json::{Value, json};
+use stint_testbed::allocator::{Member, peers};
 use tempfile::TempDir;
 
 use super::{Client, Program, eventually, free_address, run};
@@ -52,8 +53,7 @@ impl Cluster {
 
     /// The value of `--peers`.
     pub(crate) fn peers(&self) -> String {
-        let peers = self.founders.iter().map(|node_id| format!("{node_id}={}", self.addresses[node_id]));
-        peers.collect::<Vec<_>>().join(",")
+        peers(self.founders.iter().map(|node_id| (*node_id, &self.addresses[node_id])))
     }
 
     /// The value of `--allocators`, with all present and former allocators.
@@ -63,23 +63,9 @@ impl Cluster {
 
     /// The arguments of an allocator. `flags` replace the default ones.
     fn arguments(&self, node_id: u64, flags: &[&str]) -> Vec<String> {
-        let data = self.data(node_id);
-        let mut arguments = vec!["allocator".to_owned()];
-        let own = [
-            ("--admin-listen", "127.0.0.1:0".to_owned()),
-            ("--node-id", node_id.to_string()),
-            ("--listen", self.addresses[&node_id].clone()),
-            ("--data-dir", data.to_str().expect("the path is text").to_owned()),
-            ("--peers", self.peers()),
-        ];
-        let has_peers = self.founders.contains(&node_id);
-        for (name, value) in own.into_iter().filter(|(name, _)| has_peers || *name != "--peers") {
-            if !flags.contains(&name) {
-                arguments.extend([name.to_owned(), value]);
-            }
-        }
-        arguments.extend(flags.iter().map(|flag| (*flag).to_owned()));
-        arguments
+        let peers = self.founders.contains(&node_id).then(|| self.peers());
+        let listen = &self.addresses[&node_id];
+        Member { node_id, listen, admin_listen: "127.0.0.1:0", data: &self.data(node_id), peers }.arguments(flags)
     }
 
     /// Starts an allocator, which must keep running.

@@ -23,18 +23,19 @@ import hashlib
 import json
 import os
 import re
-import shutil
 import socket
 import sqlite3
 import subprocess
 import sys
 import tarfile
-import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[4] / ".ci/bench.d"))
+
 import scenario
+import servers
 from scenario import ADMIN_KEY, Api, Interview, key_of, wait
 
 # `data.rs` has the same values.
@@ -45,15 +46,26 @@ HOST = "127.25.0"
 ALLOCATOR_PORT = 17101
 
 NODE = (f"{HOST}.10", 17080)
-POSTGRES = (f"{HOST}.11", 17432)
-REDIS = (f"{HOST}.12", 17379)
 # Allocators make a snapshot after this many log entries.
 SNAPSHOT_EVERY = 30_000
 
 
-def listens(address: tuple[str, int]) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(address) == 0
+class Process(servers.Server):
+    """The release's program, at a fixed address. It must end without an error."""
+
+    def __init__(self, work: Path, command: list[object], address: tuple[str, int], environment: dict[str, str]):
+        self.address = address
+        if self.is_ready():
+            sys.exit(f"{address} is in use")
+        super().__init__(work, address[0], command, **environment)
+
+    def is_ready(self) -> bool:
+        return servers.answers(self.address[1], self.address[0])
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+        if self.process.returncode != 0:
+            sys.exit(f"{self.name} exited with {self.process.returncode}: {self.log.read_text()[-1000:]}")
 
 
 def replace_keys(keys: dict[str, str], literal: str) -> str:
@@ -111,24 +123,10 @@ class Recorder:
         return subprocess.run(command, env=self.environment, stdout=subprocess.PIPE, check=True).stdout
 
     @contextmanager
-    def running(self, command: list[str], address: tuple[str, int]) -> Iterator[None]:
-        if listens(address):
-            sys.exit(f"{address} is in use")
-        process = subprocess.Popen(command, env=self.environment, stdout=subprocess.DEVNULL, cwd=self.work)
-        try:
-            wait(" ".join(command), lambda: process.poll() is not None or listens(address))
-            yield
-        finally:
-            process.terminate()
-            process.wait()
-        if process.returncode != 0:
-            sys.exit(f"{command} exited with {process.returncode}")
-
-    @contextmanager
     def node(self, *arguments: str) -> Iterator[Api]:
         # Nodes put the name of their host into the allocators' log.
         renamed = ["unshare", "--map-root-user", "--uts", "sh", "-c", 'hostname example && exec "$@"', "sh"]
-        with self.running([*renamed, self.program, *arguments], NODE):
+        with Process(self.work, [*renamed, self.program, *arguments], NODE, self.environment):
             api = Api(NODE)
             with closing(api.connection):
                 wait("a healthy node", lambda: api.send("GET /health")["answer"]["body"]["status"] == "pass")
@@ -138,9 +136,9 @@ class Recorder:
     def allocators(self, numbers: list[int], *flags: str) -> Iterator[None]:
         with ExitStack() as stack:
             for number in numbers:
-                own = ["--node-id", str(number), "--listen", allocator(number), "--data-dir", str(number)]
+                own = ["--node-id", str(number), "--listen", allocator(number), "--data-dir", self.work / str(number)]
                 command = [self.program, "allocator", *own, *flags]
-                stack.enter_context(self.running(command, (f"{HOST}.{number}", ALLOCATOR_PORT)))
+                stack.enter_context(Process(self.work, command, (f"{HOST}.{number}", ALLOCATOR_PORT), self.environment))
             yield
 
     def write(self, name: str, content: bytes) -> None:
@@ -162,7 +160,7 @@ class Recorder:
 
     def dev(self) -> None:
         data = self.work / "data"
-        dev = ["dev", "--data-dir", "data"]
+        dev = ["dev", "--data-dir", str(data)]
         data.mkdir(0o700)
         for name, text in [("FORMAT", "1"), ("code.key", CODE_KEY), ("admin.key", ADMIN_KEY)]:
             (data / name).touch(0o600)
@@ -203,42 +201,22 @@ class Recorder:
         if b"purged" not in (self.work / "1/raft/raft.redb").read_bytes():
             sys.exit("allocator 1 got no snapshot: check SNAPSHOT_EVERY")
 
-    @contextmanager
-    def postgres(self) -> Iterator[str]:
-        """Runs a server, and gives the URL of an empty database."""
-        data = self.work / "postgres"
-        data.mkdir()
-        user = []
-        if os.geteuid() == 0:
-            shutil.chown(data, "postgres")
-            user = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
-        options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"]
-        output_of(*user, postgres_program("initdb"), *options, str(data))
-        options = ["-h", POSTGRES[0], "-p", str(POSTGRES[1]), "-k", "", "-c", "log_min_messages=fatal"]
-        hba = data / "pg_hba.conf"
-        hba.write_text("host all all 127.0.0.0/8 trust\n")
-        url = "postgres://postgres@{}:{}/postgres".format(*POSTGRES)
-        with self.running([*user, postgres_program("postgres"), "-D", str(data), *options], POSTGRES):
-            ready = [postgres_program("pg_isready"), "-q", "-d", url]
-            wait("Postgres", lambda: subprocess.run(ready, check=False).returncode == 0)
-            yield url
-
     def fleet(self) -> None:
         self.environment |= {"STINT_ADMIN_KEY": ADMIN_KEY, "STINT_CLUSTER_SECRET": "the-cluster-secret-of-the-tests"}
         issued: dict[str, list[int]] = {}
         self.found_group(issued)
         serve = ["serve", "--allocators", ",".join(map(allocator, [1, 2, 3]))]
-        redis = ["redis-server", "--bind", REDIS[0], "--port", str(REDIS[1]), "--save", ""]
-        with self.postgres() as url, self.running(redis, REDIS):
+        with servers.Postgres(self.work) as postgres, servers.Redis(self.work) as redis:
+            url = postgres.url("postgres")
             self.environment |= {"DATABASE_URL": url, "STINT_CODE_KEY": CODE_KEY}
-            self.environment["REDIS_URL"] = "redis://{}:{}".format(*REDIS)
+            self.environment["REDIS_URL"] = f"redis://127.0.0.1:{redis.port}"
             self.run("migrate")
             with self.allocators([1, 2, 3]):
                 with self.node(*serve, "--repair-ids") as api:
                     keys = scenario.create_keys(api)
                     scenario.create_busy_links(api)
-                output_of(postgres_program("psql"), "-X", "-c", scenario.CLICK_IN_PAST, url)
-                output_of(postgres_program("psql"), "-X", "-c", replace_keys(keys, r"'\x{}'"), url)
+                postgres.sql("postgres", scenario.CLICK_IN_PAST)
+                postgres.sql("postgres", replace_keys(keys, r"'\x{}'"))
                 for source in ["postgres", "redis", "snowflake"]:
                     with self.node(*serve, "--ids", source) as api:
                         api.ok("POST /api/v1/links", {"url": f"https://example.com/{source}"})
@@ -247,9 +225,9 @@ class Recorder:
                     scenario.click(api)
                     scenario.issue_ids(api, issued)
             if api.has("/api/v1/bin"):
-                output_of(postgres_program("psql"), "-X", "-c", scenario.KEEP_BIN, url)
+                postgres.sql("postgres", scenario.KEEP_BIN)
             self.pack("allocators.tar", "1", "2", "3")
-            dump = output_of(postgres_program("pg_dump"), "--no-owner", "--no-privileges", "--inserts", url)
+            dump = servers.run([servers.program("pg_dump"), "--no-owner", "--no-privileges", "--inserts", url]).encode()
             # What is left is plain SQL, which Postgres 15 and all later versions accept.
             self.write(
                 "postgres.sql", re.sub(rb"(?m)^(\\(un)?restrict|SET transaction_timeout|-- Dumped).*\n", b"", dump)
@@ -265,24 +243,13 @@ def allocator(number: int) -> str:
     return f"{HOST}.{number}:{ALLOCATOR_PORT}"
 
 
-def postgres_program(name: str) -> str:
-    """Debian doesn't put PostgreSQL's programs into the PATH."""
-    return str(max(Path("/usr/lib/postgresql").glob(f"*/bin/{name}"), default=name))
-
-
-def output_of(*command: str) -> bytes:
-    return subprocess.run(command, stdout=subprocess.PIPE, cwd="/", check=True).stdout
-
-
 def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     program, output = (Path(argument).resolve() for argument in sys.argv[1:])
     output.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory() as work:
-        # Postgres runs as another user.
-        Path(work).chmod(0o755)
-        recorder = Recorder(program, Path(work), output)
+    with servers.work_directory() as work:
+        recorder = Recorder(program, work, output)
         recorder.dev()
         recorder.fleet()
 
