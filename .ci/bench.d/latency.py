@@ -58,15 +58,15 @@ def connect(target: Target) -> socket.socket:
     return connection
 
 
-def one_round(target: Target, seconds: int) -> list[float]:
+def one_round(target: Target, seconds: int, rate: int = RATE) -> list[float]:
     """Returns the percentiles in milliseconds. Each answer is small enough to arrive in one piece."""
     with ExitStack() as stack:
         idle = deque(stack.enter_context(connect(target)) for _ in range(CONNECTIONS))
         busy: dict[socket.socket, float] = {}
         times: list[float] = []
-        began, sent, count = perf_counter(), 0, RATE * seconds
+        began, sent, count = perf_counter(), 0, rate * seconds
         while len(times) < count:
-            due = began + sent / RATE
+            due = began + sent / rate
             wait = due - perf_counter() if idle and sent < count else TIMEOUT
             if wait <= 0:
                 idle[0].sendall(target.requests[sent % len(target.requests)])

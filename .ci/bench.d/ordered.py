@@ -5,7 +5,6 @@
 
 import csv
 import json
-import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -59,9 +58,6 @@ class IdServer(Server):
 
     def is_ready(self) -> bool:
         return bool(answers(self.http_port))
-
-    def written_bytes(self) -> int:
-        return int(re.findall(r"\bwrite_bytes: (\d+)", Path(f"/proc/{self.process.pid}/io").read_text())[0])
 
 
 class Group:

@@ -21,6 +21,7 @@ CHART = ROOT / "docs/images/scaling.svg"
 TABLES = {
     "comparisons": ("Comparisons", "redirect redis ids pipeline scrambled snowflake clients namespaces"),
     "ordered": ("Ordered IDs", "ordered"),
+    "steady": ("Steady traffic", "steady"),
     "latency": ("Latency", "latency"),
     "sizes": ("By number of links", "lists pages postgres create"),
     "console": ("The console", "console"),
@@ -31,6 +32,7 @@ TABLES = {
     "small": ("Small sites", "small"),
     "idle": ("Postgres and Redis", "idle"),
     "commands": ("Import and move", "move import"),
+    "embedded": ("Imports into `stint dev`", "embedded"),
 }
 # A figure is noisy if the middle half of its rounds spreads over more than this part of the median.
 NOISE = 0.2
@@ -123,7 +125,7 @@ class Report:
 
     def add(self, place: str, *cells: str) -> None:
         self.rows.append([place, *cells])
-        print("  " + " | ".join(cells), flush=True)
+        print("  " + "baseline: " * (place == "baseline") + " | ".join(cells), flush=True)
 
 
 class Page:
@@ -178,6 +180,13 @@ class Page:
             "comparisons": table(heading, self.rows("comparisons")),
             "ordered": table(["work", "Redis", *places], self.rows("ordered")),
             "latency": table(["at 2,000 a second", "p50, ms", "p99, ms", "p99.9, ms"], self.rows("latency")),
+            "steady": table(
+                ["work", "p50 at 100/s, ms", "p50 at 2,000/s, ms", "ratio", "64 busy clients"], self.rows("steady")
+            ),
+            "embedded": table(
+                ["rows", "time", "written for a row", "slowest new link", "the server's peak memory"],
+                self.rows("embedded"),
+            ),
             "console": table(["page", "100 namespaces", "10,000 namespaces"], self.rows("console")),
             "sizes": table(["work", *sizes], by_size),
             "others": table(["what", "result"], self.rows("others")),

@@ -82,8 +82,11 @@ class Server:
         """Waits for the work that is left after the last response."""
 
     def wait_until_ready(self):
+        self.wait_until(self.is_ready)
+
+    def wait_until(self, is_ready):
         deadline = time.monotonic() + STARTED_WITHIN
-        while not self.is_ready():
+        while not is_ready():
             if self.process.poll() is not None or time.monotonic() > deadline:
                 raise Failed(f"{self.name} doesn't start: {self.log.read_text(errors='replace')[-1000:].strip()}")
             time.sleep(0.05)
@@ -103,6 +106,12 @@ class Server:
         family = (fields for pid, fields in processes() if own in (pid, int(fields[1])))
         # utime, stime, cutime and cstime in proc(5).
         return sum(sum(map(int, fields[11:15])) for fields in family) / TICKS
+
+    def written_bytes(self) -> int:
+        return int(re.findall(r"\bwrite_bytes: (\d+)", Path(f"/proc/{self.process.pid}/io").read_text())[0])
+
+    def peak_memory(self) -> int:
+        return 1024 * int(re.findall(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{self.process.pid}/status").read_text())[0])
 
     def memory(self):
         """Resident memory of the process, in bytes."""
