@@ -30,7 +30,9 @@ pub(super) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
         if entry.action == Action::Created && history.is_cut && oldest - 1 > version {
             events.push(Event { what: "Older changes are no longer kept", who: None, when: None, changes: Vec::new() });
         }
-        events.extend((entry.version > version).then(|| Event::new(entry)));
+        if entry.version > version {
+            events.push(Event::new(entry));
+        }
         oldest = entry.version;
     }
     events

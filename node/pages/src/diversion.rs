@@ -25,12 +25,17 @@ impl Diversion {
         let day = |moment, nudge| {
             zone.at(moment).saturating_add(SignedDuration::from_millis(nudge)).strftime("%-d %B %Y").to_string()
         };
-        if let Some(url) = link.target_after_end(now).filter(|_| !api.targets.blocks(link)) {
+        if let Some(url) = link.target_after_end(now)
+            && !api.targets.blocks(link)
+        {
             let expiry = link.content_or_blank().expires_at.filter(|expiry| *expiry <= now);
             let time = expiry.map_or_else(|| "Now".to_owned(), |expiry| format!("Since {}", day(expiry, 1)));
             return Some(Self { words: format!("{time}, everybody goes to"), url: url.to_string(), row: None });
         }
-        let found = link.options().catch_all(now).filter(|_| inactive_reason(api, link, now).is_none())?;
+        if !inactive_reason(api, link, now).is_none() {
+            return None;
+        }
+        let found = link.options().catch_all(now)?;
         let time = match (found.since.map(|since| day(since, 1)), found.rule.until.map(|until| day(until, -1))) {
             (Some(since), Some(until)) => format!("From {since} until {until}"),
             (Some(since), None) => format!("Since {since}"),

@@ -137,7 +137,9 @@ async fn submit(
         form.inherits.clear();
     }
     // The form that adds or removes a host doesn't submit the domain's settings, so fill in the stored values.
-    if let Some(domain) = shown.as_deref().filter(|_| form.other_host.is_some() || !form.remove_host.is_empty()) {
+    if let Some(domain) = shown.as_deref()
+        && (form.other_host.is_some() || !form.remove_host.is_empty())
+    {
         form = form.with_settings_of(domain);
     }
     let status = problem.as_ref().map_or(StatusCode::OK, |problem| problem.kind().status());

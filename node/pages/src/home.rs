@@ -153,7 +153,9 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         Ok(creator) => creator,
         Err(problem) => return Ok(home.beyond_the_limit(problem)),
     };
-    if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {
+    if let Some(session) = session.as_ref()
+        && home.editor.form.more == "default-domain"
+    {
         domain_choice::choose_default(&api, &session.permit()?, &home.editor.form.domain).await?;
     }
     let several = several::split(&home.editor.form.url);
@@ -185,7 +187,9 @@ async fn show_link(
     zone: &Zone,
     outcome: &CreatedLink,
 ) -> Result<Response, Problem> {
-    if let Some(session) = session.filter(|_| outcome.created) {
+    if let Some(session) = session
+        && outcome.created
+    {
         api.links.note_creator(&outcome.link, &session.identity).await;
     }
     if session.is_some_and(|it| it.permit::<ReadLinks>().is_ok() && it.identity.caller.may_touch(outcome.link.owner)) {

@@ -177,7 +177,9 @@ impl ListForms {
             };
             let mut names: Vec<_> = shown.iter().filter(|it| is_offered(it)).map(|it| it.name.as_str()).collect();
             names.sort_unstable();
-            names.extend((has_snowflakes && session.identity.may_use(SNOWFLAKE)).then_some(SNOWFLAKE));
+            if has_snowflakes && session.identity.may_use(SNOWFLAKE) {
+                names.push(SNOWFLAKE);
+            }
             Picker::among(id, names, !has_patterns && !is_silent, &visit.namespace)
         };
         let (listed, more) = self.search.page(&supplies, &shown);

@@ -116,7 +116,7 @@ impl Login {
             (false, _) => Form::OnlyKey,
         };
         let layout = Layout::new(api, None, Section::None);
-        let sso_label = api.settings.sso_label.clone().filter(|_| api.has_links());
+        let sso_label = if api.has_links() { api.settings.sso_label.clone() } else { None };
         Self {
             layout,
             next,

@@ -73,7 +73,8 @@ impl OtherTables {
         let number = |cell: Option<String>| cell?.parse::<u64>().ok();
         let Related { hosts, visits, .. } = &mut self.related;
         if kind == Kind::Domains {
-            let host = address.or(authority).and_then(|host| host_in(&host)).filter(|_| hosts.len() < MAX_DOMAINS);
+            let host =
+                if hosts.len() < MAX_DOMAINS { address.or(authority).and_then(|host| host_in(&host)) } else { None };
             hosts.extend(number(id).zip(host));
         } else if let Some(link) = number(link).filter(|link| visits.len() < MAX_VISITED || visits.contains_key(link)) {
             let (rows, sum) = visits.entry(link).or_default();

@@ -150,7 +150,9 @@ fn with_spaces(rows: &[Sampled<'_>], is_table: bool, settings: &Settings) -> Opt
     let spaced = |is_redirects| Some(Ok(Shape::Spaced(Spaced::new(is_redirects, settings))));
     let mut with_urls = rows.iter().filter(|(_, row)| row.contains("://"));
     let of_servers: Vec<_> = with_urls.clone().filter_map(|(line, row)| Some((*line, web_server(row)?))).collect();
-    if let Some((line, server)) = of_servers.first().filter(|_| 2 * of_servers.len() > with_urls.clone().count()) {
+    if let Some((line, server)) = of_servers.first()
+        && 2 * of_servers.len() > with_urls.clone().count()
+    {
         let cause = format!(
             "the input is a configuration of {server}, which isn't read; keep only a path and its target on each \
              line, without `;` or quotes, as in `/tickets https://example.com/buy`"
@@ -240,7 +242,9 @@ fn without_names(
     numbered: &[(String, Field)],
     settings: &Settings,
 ) -> Result<Shape, (u64, Refusal)> {
-    if let Some(shape) = with_spaces(rows, is_table, settings).filter(|_| numbered.is_empty()) {
+    if let Some(shape) = with_spaces(rows, is_table, settings)
+        && numbered.is_empty()
+    {
         return shape;
     }
     let (above, rows) = rows.split_at(rows.iter().position(|(_, row)| row.contains("://")).unwrap_or(rows.len()));

@@ -42,7 +42,10 @@ pub(super) fn is_redirect(line: &str) -> bool {
 
 /// Splits `NAME URL` or `URL NAME` into the name and the URL. `None` if the line has a tab, since it is then CSV.
 pub(super) fn pair(line: &str) -> Option<(&str, &str)> {
-    let (first, second) = line.trim().split_once(' ').filter(|_| !line.contains('\t'))?;
+    if line.contains('\t') {
+        return None;
+    }
+    let (first, second) = line.trim().split_once(' ')?;
     let (name, url) = if is_one_url(first) { (second.trim_start(), first) } else { (first, second.trim_start()) };
     (is_one_url(url) && is_well_formed(name) && name.contains(char::is_alphabetic)).then_some((name, url))
 }

@@ -86,7 +86,9 @@ impl Chains {
                     request.set("url", url.as_str());
                     row.size += url.len();
                 }
-                row.notes.extend(matches!(verdict, Verdict::Target(_)).then_some(Note::FinalTarget));
+                if matches!(verdict, Verdict::Target(_)) {
+                    row.notes.push(Note::FinalTarget);
+                }
             }
             Some(Verdict::Refused(refusal)) => row.refuse(Refusal { column: row.column_of("url"), ..refusal.clone() }),
         }

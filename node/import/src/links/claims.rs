@@ -94,7 +94,9 @@ impl Claims {
         let found = *self.names.entry(self.hasher.hash_one((domain, alias))).or_insert(wanted);
         let taken =
             |name: &str, by: Claim, how: &str| format!("{unit} {} has the name {} too{how}", by.line, quote(name));
-        if let Some(how) = found.conflict(&wanted).filter(|_| found.line != line) {
+        if let Some(how) = found.conflict(&wanted)
+            && found.line != line
+        {
             return Err(taken(alias, found, how));
         }
         // If one name is taken, the link still gets the others.
@@ -148,7 +150,9 @@ impl Claims {
             };
             // In an update, an empty label removes the link's label, so both rows must have the same ones.
             let conflict = first.conflict(&wanted).or_else(|| wanted.conflict(first));
-            if let Some(how) = conflict.filter(|_| changes.or(*first_changes).is_some()) {
+            if let Some(how) = conflict
+                && changes.or(*first_changes).is_some()
+            {
                 return Err(format!("{unit} {} is for the link `{short_url}` too, by another name{how}", first.line));
             }
             let adds_names = problem.is_some() || fields.len() < change.changed.len();

@@ -84,7 +84,9 @@ impl Converter {
             return Row::new(Err(Refusal::invalid(cause).in_column(&column.name)));
         }
         let refused = self.read_cells(&mut draft, line, mapping, cells);
-        draft.notes.extend((self.options.update && !draft.device_rules.is_empty()).then_some(Note::RulesStay));
+        if self.options.update && !draft.device_rules.is_empty() {
+            draft.notes.push(Note::RulesStay);
+        }
         draft.complete(mapping.implied);
         self.count_visits(&mut draft, mapping, cells);
         let has_password = draft.link.get("password").is_some() || draft.restore.contains_key("password_hash");
@@ -153,8 +155,10 @@ impl Converter {
                 .and_then(|cell| self.cell(draft, column, &cell, mapping.product));
             refusals.extend(read.err().map(|refusal| refusal.in_column(&column.name)));
         }
-        for refusal in refusals.iter().filter(|_| !draft.is_deleted) {
-            self.note_unsettled(line, refusal);
+        if !draft.is_deleted {
+            for refusal in &refusals {
+                self.note_unsettled(line, refusal);
+            }
         }
         refusals.into_iter().min_by_key(|refusal| refusal.remedy.is_none())
     }
@@ -271,7 +275,9 @@ impl Converter {
         let read = if field == Field::ExpiresAt { Dates::read_end } else { Dates::read };
         match read(&mut self.dates, cell) {
             Ok(moment) => {
-                draft.notes.extend(moment.lacks_zone.then_some(Note::NoTimeZone));
+                if moment.lacks_zone {
+                    draft.notes.push(Note::NoTimeZone);
+                }
                 if field == Field::CreatedAt {
                     draft.restore.insert("created_at".to_owned(), moment.text.into());
                 } else {
@@ -340,7 +346,7 @@ impl Converter {
                 Some(_) => draft.notes.push(Note::BadClicks),
                 None => {}
             }
-            let visits = draft.visits.or(draft.clicks).filter(|_| is_limited);
+            let visits = if is_limited { draft.visits.or(draft.clicks) } else { None };
             let counts = [("visits", visits), ("clicks", draft.clicks.filter(|clicks| *clicks > 0))];
             restore.extend(counts.into_iter().filter_map(|(field, count)| Some((field.to_owned(), count?.into()))));
         }
@@ -350,7 +356,9 @@ impl Converter {
             restore.retain(|field, _| field != "created_at" && field != "clicks");
             draft.notes.push(Note::NoHistory);
         }
-        draft.notes.extend((groups.len() > 1).then_some(Note::SeveralDomains));
+        if groups.len() > 1 {
+            draft.notes.push(Note::SeveralDomains);
+        }
         let (copies, mut requests) = (std::iter::repeat_n((link, restore), groups.len()), Vec::new());
         for (group, (link, mut restore)) in groups.into_iter().zip(copies) {
             if !requests.is_empty() {
@@ -420,7 +428,9 @@ fn named(
 ) -> Record {
     let Group { domain, mut names, find_by, added, same_link, .. } = group;
     // The defaults are left out, so that older servers still take the row.
-    if let Some(((_, alias), further)) = names.split_first().filter(|_| is_update) {
+    if let Some(((_, alias), further)) = names.split_first()
+        && is_update
+    {
         if find_by.is_empty() || find_by.iter().any(|name| name != alias) {
             link.set_mode("find_by", find_by);
         }

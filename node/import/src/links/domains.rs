@@ -132,7 +132,7 @@ impl Domains {
     /// The name in a short URL on one of the server's hosts: its whole path, without the path of the public URL.
     /// `None` for other hosts, and for a path outside that of the public URL.
     pub(super) fn own_name<'a>(&self, host: &str, path: &'a str) -> Option<&'a str> {
-        let public_url = self.public_url.as_deref().filter(|_| self.first.as_deref() == Some(host));
+        let public_url = if self.first.as_deref() == Some(host) { self.public_url.as_deref() } else { None };
         match public_url.map(|url| host_and_path(url).1) {
             None | Some("") => self.has(host).then_some(path),
             Some(base) if path == base => Some(""),
@@ -191,7 +191,9 @@ impl Domains {
             if source == Source::OwnUrl || source <= last_to_find && find_by.is_empty() {
                 find_by.extend(with_folder.into_iter().chain([name.clone()]));
             }
-            added.extend((source == Source::FurtherNames).then(|| name.clone()));
+            if source == Source::FurtherNames {
+                added.push(name.clone());
+            }
             if source == Source::DrawnCode || names.iter().all(|(_, known)| *known != name) {
                 names.push((column, name));
             }
@@ -212,7 +214,9 @@ impl Placed {
             return Err(Refusal::closed_domain(closed));
         }
         let domain = to.filter(|to| domains.open.contains(*to));
-        if let Some(to) = domain.or(domains.first.as_deref()).filter(|_| host.is_some() || domain.is_some()) {
+        if let Some(to) = domain.or(domains.first.as_deref())
+            && (host.is_some() || domain.is_some())
+        {
             let route = Route { host: host.unwrap_or_default().to_owned(), to: to.to_owned() };
             if !self.routes.contains(&route) {
                 self.routes.push(route);

@@ -105,7 +105,9 @@ impl Draft {
 
     /// Adds the UTM parameters, the device rules and the `implied` options, after all cells were read.
     pub(super) fn complete(&mut self, implied: &[Field]) {
-        if let Some(url) = self.link.text("url").filter(|_| !self.campaign.is_empty()) {
+        if let Some(url) = self.link.text("url")
+            && !self.campaign.is_empty()
+        {
             let url = campaign::add(url, &self.campaign, &mut self.notes);
             self.link.set("url", url);
             if let Some(url) = self.link.text("expired_url").filter(|url| url.starts_with("http")) {

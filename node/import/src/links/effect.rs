@@ -70,7 +70,7 @@ impl Effect {
         let Change { changed, was_deleted, kept, ignored_names, warning, .. } = &answer.change;
         let lacks_name = row.pointer.is_some() && row.shares_link && answer.problem.is_some();
         let is_new = (answer.status == 201 || answer.code.is_empty()) && !lacks_name;
-        let adds_name = row.pointer.as_ref().filter(|_| row.shares_link && (is_new || !changed.is_empty()));
+        let adds_name = if row.shares_link && (is_new || !changed.is_empty()) { row.pointer.as_ref() } else { None };
         let kind = match () {
             () if adds_name.is_some() => EffectKind::Named,
             () if is_new => EffectKind::New,

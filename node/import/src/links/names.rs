@@ -90,10 +90,12 @@ impl NameReader {
                 let host = url.as_ref().and_then(|url| url.host.clone());
                 if let Some((host, url)) = host.as_ref().zip(url.as_ref()) {
                     printed.push((host.clone(), url.path.to_string()));
-                    notes.extend((url.own_name.is_none() && options.domains.has(host)).then_some(Note::OutsideBase));
+                    if url.own_name.is_none() && options.domains.has(host) {
+                        notes.push(Note::OutsideBase);
+                    }
                 }
                 let mut source = source(column, url.as_ref(), mapping);
-                let whole = url.and_then(|url| url.own_name).filter(|_| options.folder.is_none());
+                let whole = if options.folder.is_none() { url.and_then(|url| url.own_name) } else { None };
                 for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
                     if !names.iter().any(|it| it.name == name && it.host == host && it.source == source) {
                         let with_folder = whole.clone().filter(|whole| *whole != name);
@@ -188,7 +190,9 @@ fn place(
         check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
     }
     let second = placed.groups.iter().find_map(|group| group.names.get(1));
-    if let Some((at, name)) = second.filter(|_| !options.may_restore) {
+    if let Some((at, name)) = second
+        && !options.may_restore
+    {
         let column = &mapping.columns[*at].name;
         let remedy = if notes.contains(&Note::BothFolders) { Remedy::Folder } else { Remedy::Key(column.clone()) };
         let cause = format!("without an API key that may restore links, the second name {} would be lost", quote(name));
@@ -290,7 +294,9 @@ fn stated_host(mapping: &Mapping, cells: &[Cow<'_, str>], options: &Options) -> 
         Some(id) => Some(options.related.host(id).ok_or_else(|| unknown_domain(id, column))?),
         None => cell.and_then(host_in),
     };
-    if let Some(host) = host.as_ref().filter(|_| mapping.product == Some(Product::Stint)) {
+    if let Some(host) = host.as_ref()
+        && mapping.product == Some(Product::Stint)
+    {
         options.domains.require(host).map_err(|refusal| refusal.in_column(column))?;
     }
     Ok(host)

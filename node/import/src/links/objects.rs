@@ -175,8 +175,10 @@ impl Objects {
         let team = code.as_ref().and_then(|_| record.take("team"));
         // Only with `restore` does the server accept an expiry in the past, or a redirect rule for an unknown country.
         let needs_restore = code.is_some() && ["expires_at", "rules"].iter().any(|field| record.get(field).is_some());
-        notes.extend((code.is_some() && !keep_codes).then_some(Note::NewCode));
-        let code = code.filter(|_| keep_codes);
+        if code.is_some() && !keep_codes {
+            notes.push(Note::NewCode);
+        }
+        let code = if keep_codes { code } else { None };
         let take = |field: &&str| Some(((*field).to_owned(), record.take(field)?));
         let mut restore: Map<String, Value> = RESTORE_FIELDS.iter().filter_map(take).collect();
         if code.is_none() && restore.get("deleted") == Some(&Value::Bool(true)) {
@@ -207,7 +209,9 @@ impl Objects {
             }
             record.set("restore", restore);
         }
-        if let Some(code) = code.filter(|_| record.get("alias").is_none()) {
+        if let Some(code) = code
+            && record.get("alias").is_none()
+        {
             record.set("alias", code);
         }
         Ok(Some(record))

@@ -59,17 +59,19 @@ pub fn preview<R: Read + Send + 'static>(
             Err(_) => &[],
         };
         let before = suggested.len();
-        for doubt in doubts.iter().filter(|_| before < MAX_SUGGESTED) {
-            let answer = doubt.refusal.remedy.as_ref().map(Remedy::suggestion).unwrap_or_default();
-            let has_target = |choices: &[(String, Field)]| choices.iter().any(|(_, field)| *field == Field::Url);
-            if !(answer.is_empty() || has_target(&answer) && has_target(&suggested))
-                && answer.iter().all(|(name, _)| {
-                    !name.is_empty() && options.columns.iter().all(|(it, _)| !it.eq_ignore_ascii_case(name))
-                })
-            {
-                answered.push(doubt.clone());
-                options.columns.extend(answer.iter().cloned());
-                suggested.extend(answer);
+        if before < MAX_SUGGESTED {
+            for doubt in doubts {
+                let answer = doubt.refusal.remedy.as_ref().map(Remedy::suggestion).unwrap_or_default();
+                let has_target = |choices: &[(String, Field)]| choices.iter().any(|(_, field)| *field == Field::Url);
+                if !(answer.is_empty() || has_target(&answer) && has_target(&suggested))
+                    && answer.iter().all(|(name, _)| {
+                        !name.is_empty() && options.columns.iter().all(|(it, _)| !it.eq_ignore_ascii_case(name))
+                    })
+                {
+                    answered.push(doubt.clone());
+                    options.columns.extend(answer.iter().cloned());
+                    suggested.extend(answer);
+                }
             }
         }
         if suggested.len() == before {

@@ -105,7 +105,9 @@ impl Reader {
                     } else {
                         objects.converter.row(number, columns, &cells)
                     };
-                    row.notes.extend(loses_wildcard.then_some(Note::Wildcard));
+                    if loses_wildcard {
+                        row.notes.push(Note::Wildcard);
+                    }
                     if is_workbook { explain_hyperlink(row) } else { row }
                 }
                 Ok(Content::Malformed { columns, cells, refusal }) => {

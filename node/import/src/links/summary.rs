@@ -142,7 +142,9 @@ impl Layout {
             [format!("source: {}", self.source)].into_iter().chain(columns.clone().map(line)).collect();
         let dropped: Vec<_> =
             columns.filter(|column| column.field == Field::Ignore).map(|column| &*column.name).collect();
-        lines.extend((!dropped.is_empty()).then(|| format!("columns not imported: {}", dropped.join(", "))));
+        if !dropped.is_empty() {
+            lines.push(format!("columns not imported: {}", dropped.join(", ")));
+        }
         lines.extend(self.remarks.iter().map(Message::to_string));
         lines
     }
@@ -226,8 +228,10 @@ impl Summary {
                 }
             }
         }
-        for route in row.routes.iter().filter(|_| outcome.is_some() && !is_repeat) {
-            self.count(route);
+        if outcome.is_some() && !is_repeat {
+            for route in &row.routes {
+                self.count(route);
+            }
         }
         let has_existed = !effects.is_empty() && !has(EffectKind::New) && !row.shares_link;
         let has_history =

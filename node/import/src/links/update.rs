@@ -81,7 +81,9 @@ pub(super) fn keep_unedited_cells(
     mapping: &Mapping,
     cells: &[Cow<'_, str>],
 ) {
-    if let Some(saved) = saved.filter(|_| request.get("mode").is_some()) {
+    if let Some(saved) = saved
+        && request.get("mode").is_some()
+    {
         request.set_mode("saved_cells", saved);
     } else if mapping.may_be_saved_table {
         keep_unedited_texts(request, mapping, cells);

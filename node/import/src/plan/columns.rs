@@ -202,7 +202,10 @@ impl Mapping {
             }
         }
         let mut aliases = self.columns.iter().filter(|column| is_update && column.field == Field::Alias);
-        let (first, second) = aliases.next().zip(aliases.next()).filter(|_| !self.has_clear_names)?;
+        if self.has_clear_names {
+            return None;
+        }
+        let (first, second) = aliases.next().zip(aliases.next())?;
         ask(second, format!("either it or {} says which link a row changes", quote(&first.name)), &[Field::Alias])
     }
 

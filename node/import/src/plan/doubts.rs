@@ -296,7 +296,10 @@ impl Doubt {
                 &[Field::Status],
             )
         } else {
-            let (line, cell) = self.first.as_ref().filter(|_| self.has_names())?;
+            if !self.has_names() {
+                return None;
+            }
+            let (line, cell) = self.first.as_ref()?;
             let is_url = cell.contains('/') && host_and_path(cell).0.is_some();
             (
                 *line,

@@ -41,7 +41,7 @@ impl ExtraNames {
     pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], is_update: bool, is_own: IsOwn<'_>) {
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
         let Some(&first) = mapping.names.first().filter(|_| self.cells < SAMPLE) else { return };
-        let alias = cell(first).filter(|_| mapping.columns[first].field == Field::Alias);
+        let alias = if mapping.columns[first].field == Field::Alias { cell(first) } else { None };
         let target = mapping.find(Field::Url).and_then(cell).unwrap_or_default();
         for &at in &mapping.names {
             let Some(cell) = cell(at).filter(|cell| alias.is_some() && at != first || adds_campaign(target, cell))

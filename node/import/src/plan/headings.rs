@@ -47,7 +47,9 @@ pub(crate) enum Sign {
 pub(crate) fn words(heading: &str) -> Vec<String> {
     let (mut spaced, mut after_small) = (String::new(), false);
     for character in heading.chars() {
-        spaced.extend((after_small && character.is_uppercase()).then_some(' '));
+        if after_small && character.is_uppercase() {
+            spaced.push(' ');
+        }
         spaced.extend(character.to_lowercase());
         after_small = character.is_lowercase();
     }

@@ -68,7 +68,10 @@ impl Misfit {
     /// If most cells don't fit `field`, such as HTTP statuses under the heading `code`: the first such
     /// row, and its error.
     pub(super) fn verdict(&self, heading: &str, field: Field) -> Option<(u64, Refusal)> {
-        let (line, cell) = self.first.as_ref().filter(|_| self.surplus > 0)?;
+        if self.surplus <= 0 {
+            return None;
+        }
+        let (line, cell) = self.first.as_ref()?;
         let meaning = match &self.meaning {
             OtherMeaning::HttpStatus => "an HTTP status, and not the name".to_owned(),
             OtherMeaning::Text => "ordinary text, and not the name".to_owned(),

@@ -176,7 +176,7 @@ impl Survey {
             let Column { name, field, is_chosen, .. } = column;
             let key = (name.clone(), *field as u8);
             if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
-                let misfit = Misfit::watch(column, mapping).filter(|_| !is_chosen);
+                let misfit = if *is_chosen { None } else { Misfit::watch(column, mapping) };
                 let seen = Seen::new(at, column, *is_decided, misfit);
                 self.columns.insert(key.clone(), seen);
             }
@@ -215,7 +215,9 @@ impl Survey {
                 misfit.examine(line, cell.trim(), target);
             }
             // The target without its campaign is no short URL.
-            if let Some(names) = names.filter(|_| seen.field != Field::Ignore || !adds_campaign(target, cell.trim())) {
+            if let Some(names) = names
+                && (seen.field != Field::Ignore || !adds_campaign(target, cell.trim()))
+            {
                 if self.is_update && !is_decided && cell.contains('/') && is_other_link(cell.trim()) {
                     seen.doubt.note_own_url(line, cell.trim());
                 }

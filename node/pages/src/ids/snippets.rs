@@ -19,7 +19,7 @@ pub(super) fn snippets(
     is_ordered: bool,
 ) -> Vec<Snippet> {
     // Nodes that serve only IDs rarely have a public URL. Its default, a loopback address, is useless from elsewhere.
-    let called = called_url(request).filter(|_| settings.is_local && settings.base_path().is_empty());
+    let called = if settings.is_local && settings.base_path().is_empty() { called_url(request) } else { None };
     let url =
         called.filter(|_| settings.public_url.starts_with("http:")).unwrap_or_else(|| settings.public_url.clone());
     let url = url.replace('\'', "%27");

@@ -57,7 +57,9 @@ pub(super) async fn create(
             if answer.status == 201 && repeated.contains(&number) {
                 answer.status = 200;
             }
-            again.extend(answer.was_deleted_since().then(|| (at, (derive(number, "deleted"), link))));
+            if answer.was_deleted_since() {
+                again.push((at, (derive(number, "deleted"), link)));
+            }
             answers[at] = answer;
         }
         (places, requests) = again.into_iter().unzip();

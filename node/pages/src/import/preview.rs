@@ -122,7 +122,9 @@ impl Found {
         let (mut summary, mut refusals) = (Summary::default(), Vec::new());
         for (row, outcome) in rows.iter().zip(outcomes) {
             summary.add(row, outcome.as_ref());
-            if let Some(Outcome { result: Err(refusal), .. }) = outcome.as_ref().filter(|_| refusals.len() < LISTED) {
+            if let Some(Outcome { result: Err(refusal), .. }) = outcome.as_ref()
+                && refusals.len() < LISTED
+            {
                 refusals.push((row.line, reason(refusal)));
             }
         }
@@ -138,8 +140,12 @@ impl Found {
         });
         let mut notes = notes(&summary, layout);
         let is_voucher = |row: &Row| row.is_personal() && row.requests().any(|link| link.get("alias").is_none());
-        notes.extend(rows.iter().any(is_voucher).then(|| VOUCHERS.to_owned()));
-        notes.extend((layout.columns.len() > LISTED).then(|| format!("Only the first {LISTED} columns are listed.")));
+        if rows.iter().any(is_voucher) {
+            notes.push(VOUCHERS.to_owned());
+        }
+        if layout.columns.len() > LISTED {
+            notes.push(format!("Only the first {LISTED} columns are listed."));
+        }
         Self {
             source: shown(&in_own_words(&layout.source)),
             unit: heading(layout.unit),

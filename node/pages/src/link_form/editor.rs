@@ -164,7 +164,10 @@ impl Editor {
             ("the other targets", !form.filled_rows().is_empty()),
         ];
         let names: Vec<_> = options.into_iter().filter_map(|(name, is_filled)| is_filled.then_some(name)).collect();
-        let (last, others) = names.split_last().filter(|_| !form.original_url.is_empty())?;
+        if form.original_url.is_empty() {
+            return None;
+        }
+        let (last, others) = names.split_last()?;
         Some(if others.is_empty() { (*last).to_owned() } else { format!("{} and {last}", others.join(", ")) })
     }
 

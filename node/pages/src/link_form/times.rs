@@ -71,7 +71,7 @@ impl LinkForm {
     /// Converts the times that the user hasn't edited to the chosen zone, so that they remain the same moments. The
     /// page's script does the same at once.
     pub(crate) fn in_chosen_zone(mut self) -> Self {
-        let find = |name: &str| Zone(TimeZone::UTC).unless(name).ok().filter(|_| !name.is_empty());
+        let find = |name: &str| if name.is_empty() { None } else { Zone(TimeZone::UTC).unless(name).ok() };
         let Some((shown, chosen)) = find(&self.shown_zone).zip(find(&self.zone)) else { return self };
         let convert = |moment: Moment, day: &mut String, time: &mut String, exact: &str| {
             let exact = exact.parse().ok();

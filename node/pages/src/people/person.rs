@@ -174,7 +174,9 @@ async fn end(
         count_left(|it| matches!(it, Access::Share(..)), "share", "shares"),
     ];
     let kinds: Vec<String> = kinds.into_iter().flatten().collect();
-    sentences.extend((!kinds.is_empty()).then(|| format!("Not ended: {}.", kinds.join(", "))));
+    if !kinds.is_empty() {
+        sentences.push(format!("Not ended: {}.", kinds.join(", ")));
+    }
     Ok(sentences.join(" "))
 }
 

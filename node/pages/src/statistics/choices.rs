@@ -114,7 +114,7 @@ impl StatisticsQuery {
             chosen.or_else(|| BARS.into_iter().find(|bars| days <= bars.3)).map_or(Interval::Month, |bars| bars.0);
         let calendar = Calendar::between(&zone.0, first, last, interval)
             .ok_or_else(|| Problem::new(ProblemKind::InvalidQuery, "use days between the years 1970 and 9999"))?;
-        let before = calendar.before(UnixMs::from_clock(api.clock.unix_ms())).filter(|_| !self.wants_all());
+        let before = if self.wants_all() { None } else { calendar.before(UnixMs::from_clock(api.clock.unix_ms())) };
         Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err).or(zone_error) })
     }
 

@@ -137,7 +137,9 @@ impl Panel {
         };
         let mut rows: Vec<Row> = shown.iter().map(of_value).collect();
         let others = if is_whole { known - shown.iter().map(|(_, clicks)| clicks).sum::<u64>() } else { 0 };
-        rows.extend((others > 0).then(|| row("Others", others)));
+        if others > 0 {
+            rows.push(row("Others", others));
+        }
         rows.extend(rest(kind, &ranking, [people, tracked], query).into_iter().map(|(name, clicks)| row(name, clicks)));
         let which = if count < ranking.top.len() { "the top" } else { "all" };
         let more = (!is_whole).then(|| (format!("Show {which} {count}"), query.with(&[("all", kind.name())])));

@@ -33,8 +33,10 @@ pub(super) fn table(api: &Api, period: &Period, report: &Report, query: &Statist
         if ranking.others > 0 {
             table.add_value(kind.name(), None, ranking.others);
         }
-        for (name, clicks) in rest(kind, &ranking, all, query).into_iter().filter(|_| !ranking.top.is_empty()) {
-            table.add_value(kind.name(), Some(&format!("({})", name.to_lowercase())), clicks);
+        if !ranking.top.is_empty() {
+            for (name, clicks) in rest(kind, &ranking, all, query) {
+                table.add_value(kind.name(), Some(&format!("({})", name.to_lowercase())), clicks);
+            }
         }
     }
     table.add_counts("total", &period.words(), &figures.total);

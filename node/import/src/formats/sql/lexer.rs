@@ -53,7 +53,10 @@ impl Lexer {
                 Token::End => return Err(self.scanner.cut_short()),
                 Token::Mark(mark @ (b',' | b')')) => {
                     size += cell.len() + 1;
-                    cells.extend(Some(std::mem::take(&mut cell)).filter(|_| size <= MAX_ROW));
+                    let whole = std::mem::take(&mut cell);
+                    if size <= MAX_ROW {
+                        cells.push(whole);
+                    }
                     if mark == b')' {
                         return Ok((cells, size));
                     }
@@ -91,7 +94,10 @@ impl Lexer {
             match self.scanner.take()? {
                 end @ (b'\t' | b'\r' | b'\n') => {
                     size += cell.len() + 1;
-                    cells.extend(Some(std::mem::take(&mut cell)).filter(|_| size <= MAX_ROW));
+                    let whole = std::mem::take(&mut cell);
+                    if size <= MAX_ROW {
+                        cells.push(whole);
+                    }
                     if end != b'\t' {
                         return Ok(Some((cells, size)));
                     }
