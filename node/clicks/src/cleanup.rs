@@ -9,7 +9,7 @@ use stint_model::domain::statistics::retention::{Retention, SETTINGS, StoredRete
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::domain::warning::Warning;
 use stint_model::ports::click_store::{ClickStore, Sweep};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_tasks::cleanup::Cleanup;
 use tokio::sync::watch;

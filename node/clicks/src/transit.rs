@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use stint_model::ports::click_queue::ClicksInTransit;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use tokio::time::{sleep, timeout};
 
 use super::redis_stream::ClickStream;

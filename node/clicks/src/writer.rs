@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::batch::batch_size::BatchSize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};

@@ -46,8 +46,8 @@ use stint_idgen::{Key, Lane, Pool};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
 use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::fence_store::FenceStore;
 use stint_model::ports::id_source::{IdError, IdReadiness, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
-use stint_model::ports::link_store::FenceStore;
 use stint_model::ports::spawn::Spawn;
 use stint_telemetry::metrics::IdMetrics;
 

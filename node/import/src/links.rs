@@ -23,7 +23,7 @@ mod summary;
 mod table_rows;
 mod update;
 
-pub use answer::{Answer, Change, Rejection};
+pub use answer::{Answer, Change};
 pub use chains::Chains;
 pub use chains::search::MAX_HOSTS;
 pub use domains::Domains;

@@ -12,7 +12,7 @@ pub mod color;
 pub mod database;
 pub mod deployment;
 pub mod disabled;
-mod domain_id;
+pub mod domain_id;
 pub mod history;
 pub mod hosts;
 pub mod identity;

@@ -3,5 +3,7 @@
 
 pub mod domain;
 pub mod durable;
+pub mod json_object;
 pub mod ports;
+pub mod rejection;
 pub mod release;

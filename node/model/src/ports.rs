@@ -7,6 +7,7 @@ pub mod block_store;
 pub mod change_feed;
 pub mod click_queue;
 pub mod click_store;
+pub mod fence_store;
 pub mod id_source;
 pub mod identity_provider;
 pub mod key_store;
@@ -20,5 +21,6 @@ pub mod retention_clock;
 pub mod shared_cache;
 pub mod shared_stats;
 pub mod short_domain_store;
+pub mod store_error;
 
 pub use stint_ports::{clock, coordination, entropy, error_chain, file_lock, spawn, timeline, trace};

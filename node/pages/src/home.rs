@@ -16,9 +16,8 @@ use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{Query, SingleLinkCreator};
 use stint_api::http::find_link::find;
-use stint_api::http::html::form::{
-    LARGEST_FORM, parse_fields, read_fields, refuse_other_session, refuse_other_sites, signed_out,
-};
+use stint_api::http::html::fields::{LARGEST_FORM, parse_fields, read_fields};
+use stint_api::http::html::form::{refuse_other_session, refuse_other_sites, signed_out};
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::held_form::hold;
 use stint_api::http::html::layout::{Layout, Section, page};

@@ -12,7 +12,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_telemetry::log::{self, AUDIT_TARGET};
 
 pub use self::outcome::ChangeError;

@@ -19,7 +19,8 @@ use stint_tasks::shares::Share;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::name_locks::NameLocks;
-use crate::create::{Author, CreateError, CreateRequest, CreatedLink};
+use crate::author::Author;
+use crate::create::{CreateError, CreateRequest, CreatedLink};
 use crate::creator::{Creator, Interruption};
 use crate::keys::IdentifyCallers;
 use crate::limits::{Allowance, RateLimits};

@@ -26,8 +26,8 @@ use std::time::Duration;
 use stint_idgen::Key;
 use stint_link_cache::MemoryLinkCache;
 use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_cache::SharedCache;
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::watch;
 use tokio::time::timeout;
 

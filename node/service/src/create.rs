@@ -25,11 +25,11 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource};
-use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
+use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink};
 use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::shares::Shares;
 
-pub use self::authors::Author;
 pub use self::error::{CreateError, TargetField};
 pub use self::restoring::{SpareKeys, TeamsByName};
 use super::edits::Edits;

@@ -4,9 +4,9 @@ use stint_model::domain::access::Scope;
 use stint_model::domain::identity::Credential;
 use stint_model::domain::permit::{Denied, Permit, WriteLinks};
 use stint_model::domain::rate::{Client, Policy};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
-use crate::create::Author;
+use crate::author::Author;
 use crate::keys::IdentifyCallers;
 use crate::limits::{Allowance, Excess, RateLimits};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use stint_model::domain::hosts::HostPattern;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::abuse_store::{AbuseStore, DomainEntry};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::Mutex;
 
 use super::audit::AuditLog;

@@ -11,7 +11,8 @@ use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Rep
 use stint_idgen::{CodeKey, Lane};
 use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
 use stint_model::ports::coordination::{Allocator, CoordinationError, Listed};
-use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_model::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ports::store_error::StoreError;
 
 /// Why the node must not start.
 #[derive(Debug, thiserror::Error)]

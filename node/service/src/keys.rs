@@ -19,7 +19,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::key_store::{KeyRecord, KeyStore, NewKey};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
 

@@ -9,8 +9,8 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::admission::SsoPolicy;
 use stint_model::domain::person::{Person, PersonId, Stamp, Team};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::Semaphore;
 
 /// How long a person is cached.

@@ -2,6 +2,7 @@
 
 pub mod allocators;
 pub mod audit;
+pub mod author;
 pub mod bulk;
 pub mod changes;
 pub mod cluster;

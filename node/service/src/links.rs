@@ -26,9 +26,10 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::ClicksInTransit;
 use stint_model::ports::click_store::ClickStore;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, LinkStore, StoreError};
+use stint_model::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, LinkStore};
 use stint_model::ports::people_store::PeopleStore;
 use stint_model::ports::record_store::RecordStore;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::batch::BatchError;
 
 pub use self::adjust::Adjustment;

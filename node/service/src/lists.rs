@@ -18,7 +18,8 @@ use stint_model::domain::short_domain::NameSet;
 use stint_model::ports::link_search::{
     ClickPosition, Clues, IndexBatch, Indexed, LinkSearch, is_full_page, keep_newest,
 };
-use stint_model::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
+use stint_model::ports::link_store::{LinkStore, ListPosition, ListQuery};
+use stint_model::ports::store_error::StoreError;
 use tokio::time::Instant;
 
 pub(crate) use self::filter::LinkFilter;

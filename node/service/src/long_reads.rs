@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::permit::Denied;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;

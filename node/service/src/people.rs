@@ -22,9 +22,9 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::{InvalidAddress, PersonId, Rank, Role, Stamp};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::{Entropy, random_128};
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
 use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 

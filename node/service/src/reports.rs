@@ -12,7 +12,8 @@ use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::abuse_store::{AbuseStore, Report};
 use stint_model::ports::link_search::PAGE_BYTES;
-use stint_model::ports::link_store::{LinkStore, StoreError};
+use stint_model::ports::link_store::LinkStore;
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::Mutex;
 
 use super::audit::AuditLog;

@@ -30,7 +30,8 @@ use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::short_domain::{DomainId, Place};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::link_store::{LinkStore, NEXT_SERVER_AFTER, Replicas, StoreError, VisitOutcome};
+use stint_model::ports::link_store::{LinkStore, NEXT_SERVER_AFTER, Replicas, VisitOutcome};
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::batch::BatchError;
 use stint_tasks::hedge::hedge;
 

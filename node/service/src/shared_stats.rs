@@ -13,8 +13,8 @@ use stint_model::domain::permit::{Denied, Permit, WriteLinks};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::key_store::Maker;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
+use stint_model::ports::store_error::StoreError;
 
 use super::audit::AuditLog;
 use super::lists::LinkFilter;

@@ -18,12 +18,13 @@ use stint_model::domain::hosts::MAX_HOST_LENGTH;
 use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::short_domain::{DomainId, Place, host_in};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::Mutex;
 
 pub use self::known::KnownDomains;
 use super::tiers::Tiers;
+use crate::audit::ChangeError;
 
 /// How many further domains there can be. Every node keeps them in memory, with their logos.
 pub(crate) const MAX_DOMAINS: usize = 500;
@@ -87,6 +88,12 @@ pub enum DomainError {
     /// The store didn't respond.
     #[error("the short domains can't be read or stored")]
     Store(#[from] StoreError),
+}
+
+impl ChangeError for DomainError {
+    fn may_have_succeeded(&self) -> bool {
+        matches!(self, Self::Store(error) if error.may_have_succeeded())
+    }
 }
 
 /// Keeps the short domains in sync with the database. It dereferences to the in-memory [`KnownDomains`].

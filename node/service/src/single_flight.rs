@@ -11,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use stint_idgen::Key;
 use stint_model::domain::link::Link;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::OnceCell;
 
 use super::tiers::Tier;

@@ -32,7 +32,7 @@ use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::{ClickStore, ClickTotals, Depth, HistoryQuery};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 pub use self::selection::Selection;
 use self::selection::Source;

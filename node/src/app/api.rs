@@ -127,6 +127,8 @@ pub(super) fn id_api(
     }
     let known =
         NodeComponents { namespaces: Some(parts.namespaces), snowflakes: parts.snowflakes.clone(), ..parts.known };
+    // Every node exports the same series, so that sums over a fleet have a value.
+    drop(LinkMetrics::new(registry));
     IdApi {
         cluster: Arc::new(InspectCluster::new(Arc::new(known), allocator.clone(), health.clone(), clock())),
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
@@ -137,7 +139,7 @@ pub(super) fn id_api(
         patterns: ManagePatterns::new(namespaces, Arc::clone(&allocator), audit.clone()),
         decode: DecodeIds::new(Arc::clone(&allocator), codec),
         callers: IdentifyCallers::new(parts.keys, keys, people),
-        known_domains: None,
+        shortener: None,
         sessions,
         failed_sign_ins: SignInMetrics::new(registry),
         manual: runtime.manual,
@@ -147,7 +149,6 @@ pub(super) fn id_api(
         clock: clock(),
         traces: runtime.traces.clone(),
         http_metrics: HttpMetrics::new(registry),
-        link_metrics: LinkMetrics::new(registry),
         clients: parts.clients,
         failures,
         settings: parts.settings,

@@ -18,7 +18,7 @@ use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::periods::period_at;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::Entropy;
-use stint_model::ports::link_store::FenceStore;
+use stint_model::ports::fence_store::FenceStore;
 use stint_service::fence::{check_code_key, check_raft_lane};
 use stint_service::keys::ConfiguredKeys;
 use stint_service::tiers::Tiers;

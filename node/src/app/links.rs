@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stint_api::http::cursor::Cursors;
 use stint_api::http::sessions::Sessions;
-use stint_api::http::state::{Api, IdApi};
+use stint_api::http::state::{Api, IdApi, Shortener};
 use stint_clicks::{ClickOptions, Clicks, OldClicks};
 use stint_config::{ClicksConfig, Config, Span};
 use stint_idgen::{CodeKey, KeyCodec};
@@ -41,6 +41,7 @@ use stint_storage::Stores;
 use stint_tasks::cleanup::keep_clean;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::losses::DroppedWork;
+use stint_telemetry::metrics::LinkMetrics;
 use stint_telemetry::metrics::{ClickMetrics, Registry};
 
 use super::Runtime;
@@ -130,12 +131,10 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         DatabaseParts { keys: keys.clone(), people: people.clone(), codec: codec.clone(), audit: audit.clone() };
     let targets = Arc::clone(&settings.targets);
     let known_domains = Arc::clone(&targets.own_host.domains);
-    let common = IdApi { known_domains: Some(known_domains.clone()), ..id_api(parts, Some(shared), sessions, runtime) };
-    settings.watch_files(
-        background,
-        &common.link_metrics.broken_lists,
-        &registry.failures.monitor("read a list of domains"),
-    );
+    let link_metrics = LinkMetrics::new(registry);
+    let shortener = Shortener { known_domains: known_domains.clone(), metrics: link_metrics.clone() };
+    let common = IdApi { shortener: Some(shortener), ..id_api(parts, Some(shared), sessions, runtime) };
+    settings.watch_files(background, &link_metrics.broken_lists, &registry.failures.monitor("read a list of domains"));
 
     let domains = Arc::new(ShortDomains::new(known_domains.clone(), stores.domains, &tiers, clock()));
     let visits = CountVisits::start(store(), common.settings.request_timeout, background);
@@ -150,7 +149,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         spare_keys: SpareKeys::new(&*runtime.entropy),
         teams: TeamsByName::new(stores.people.clone()),
         store: store(),
-        writes: Writers::start(&store(), links.batching, &common.link_metrics, background),
+        writes: Writers::start(&store(), links.batching, &link_metrics, background),
         shares: CreateLinks::shares(),
         edits: edits.clone(),
         domains: domains.clone(),
@@ -209,6 +208,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
             links.retention,
         ),
         common: Arc::new(common),
+        link_metrics,
         links: manage,
         resolve: Arc::clone(&resolve),
         passwords,

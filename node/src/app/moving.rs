@@ -22,7 +22,7 @@ use stint_idgen::allocator::{Command, Reply, Setting};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::{Entropy, random_128};
-use stint_model::ports::link_store::LaneMark;
+use stint_model::ports::fence_store::LaneMark;
 use stint_service::settings::SettingWriter;
 use stint_storage::postgres::{Intake, Record};
 use stint_storage::transfer::{Source, Table};

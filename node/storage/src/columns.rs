@@ -2,7 +2,7 @@
 
 use stint_idgen::Key;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 /// Converts a stored key.
 pub(super) fn key(key: i64) -> Result<Key, StoreError> {

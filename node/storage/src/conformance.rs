@@ -32,10 +32,10 @@ use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::fence_store::FenceStore;
 use stint_model::ports::link_search::LinkSearch;
-use stint_model::ports::link_store::{
-    CreateOutcome, Edit, EditRefusal, Editor, FenceStore, Idempotency, LinkStore, NewLink, StoreError,
-};
+use stint_model::ports::link_store::{CreateOutcome, Edit, EditRefusal, Editor, Idempotency, LinkStore, NewLink};
+use stint_model::ports::store_error::StoreError;
 
 use crate::Stores;
 use crate::portable::Statements;

@@ -14,7 +14,8 @@ use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::{Fields, Sparse};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{NewLink, StoreError};
+use stint_model::ports::link_store::NewLink;
+use stint_model::ports::store_error::StoreError;
 
 use super::columns::{key, moment};
 

@@ -11,9 +11,8 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::target_url::UrlHash;
-use stint_model::ports::link_store::{
-    AliasForm, CreateOutcome, EarlierRequest, Idempotency, NewLink, Parent, Sharing, StoreError,
-};
+use stint_model::ports::link_store::{AliasForm, CreateOutcome, EarlierRequest, Idempotency, NewLink, Parent, Sharing};
+use stint_model::ports::store_error::StoreError;
 
 use super::clicks::rows::stored;
 

@@ -34,8 +34,8 @@ use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::alias::Alias;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::spawn::Spawn;
+use stint_model::ports::store_error::StoreError;
 use tokio::sync::RwLock;
 
 use self::connection::{PoolerError, is_broken, is_pooler_error, was_rolled_back};

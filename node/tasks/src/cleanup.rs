@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::ports::store_error::StoreError;
 use tokio::time::sleep;
 
 use stint_telemetry::failing::TaskMonitor;

@@ -18,7 +18,7 @@ use stint_model::domain::access::{ApiKeyHash, Caller, Scope};
 use stint_model::domain::identity::{Credential, Identity};
 use stint_model::domain::permit::{Permit, Right};
 use stint_model::domain::timestamp::UnixMs;
-use stint_service::create::Author;
+use stint_service::author::Author;
 use stint_service::creator::{Creator, Interruption};
 use stint_service::keys::Checked;
 use stint_service::limits::Allowance;

@@ -25,7 +25,8 @@ pub(super) fn requested<'a>(api: &IdApi, uri: &'a Uri, headers: &'a HeaderMap, p
 /// The further short domain (one that an operator has added) that a request was sent to. `None` for the public URL's
 /// host and for unknown hosts.
 pub fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain>> {
-    let known = api.known_domains.as_ref().filter(|known| known.newest().is_some())?;
+    let known = &api.shortener.as_ref()?.known_domains;
+    known.newest()?;
     known.of_request(of(api, request))
 }
 

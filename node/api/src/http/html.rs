@@ -1,6 +1,7 @@
 //! The building blocks of HTML responses: the page layout, the visitor's session and forms, and the messages for
 //! visitors of links. The web pages use them, and so do redirects and errors when a browser asks.
 
+pub mod fields;
 pub mod form;
 pub mod format;
 pub mod held_form;

@@ -30,6 +30,7 @@ use super::html::message;
 use super::html::session::KnownSession;
 use super::html::visitor::Visitor;
 use super::limits::Sender;
+use super::new_links::BULK;
 use super::routes::compat::yourls;
 use super::routes::docs;
 use super::state::{IdApi, RequestId};
@@ -59,8 +60,7 @@ pub(super) const NEXT_ID: &str = "/api/v1/namespaces/{name}/next";
 const REPORT: &str = "/ui/report";
 /// The route to which the forms for a new link are sent.
 const SHORTEN: &str = "/ui/shorten";
-/// The route for creating many links.
-pub(super) const BULK: &str = "/api/v1/links/bulk";
+
 /// The page that creates many links from a file or a pasted list.
 const IMPORT: &str = "/ui/import";
 

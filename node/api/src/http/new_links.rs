@@ -4,13 +4,17 @@ pub mod drafts;
 mod refusals;
 
 use axum::http::HeaderMap;
-use stint_service::create::{Author, CreateRequest, CreatedLink};
+use stint_service::author::Author;
+use stint_service::create::{CreateRequest, CreatedLink};
 use stint_telemetry::metrics::LinkMetrics;
 
 use super::error::Problem;
 use super::extract::idempotency_key;
 use super::state::Api;
 use super::wire::links::CreateLinkRequest;
+
+/// The route for creating many links.
+pub(crate) const BULK: &str = "/api/v1/links/bulk";
 
 /// Creates a link and counts the outcome.
 pub async fn create(

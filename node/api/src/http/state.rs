@@ -84,8 +84,8 @@ pub struct IdApi {
     pub failed_sign_ins: SignInMetrics,
     /// The runbook and the other documents below `/docs`.
     pub manual: Manual,
-    /// The short domains, for the look of error pages. A node that serves only IDs has none.
-    pub known_domains: Option<Arc<KnownDomains>>,
+    /// `None` on a node that serves only IDs.
+    pub shortener: Option<Shortener>,
     /// Records administrative changes.
     pub audit: AuditLog,
     /// The allocator, to show its state and audit, and to change its members.
@@ -97,8 +97,6 @@ pub struct IdApi {
     /// Where spans of requests are sent.
     pub traces: Traces,
     pub http_metrics: HttpMetrics,
-    /// Metrics of links. They are here because requests that time out are counted for all routes in one place.
-    pub link_metrics: LinkMetrics,
     /// Rate limits.
     pub clients: LimitedClients,
     /// Logs failed requests.
@@ -111,12 +109,22 @@ pub struct IdApi {
     pub stopping: CancellationToken,
 }
 
+/// What the layers around all routes need for links.
+#[derive(Debug)]
+pub struct Shortener {
+    /// For the look of error pages.
+    pub known_domains: Arc<KnownDomains>,
+    /// For the redirects and new links that time out.
+    pub metrics: LinkMetrics,
+}
+
 /// What the routes for links and API keys need: a database, and everything in [`IdApi`].
 #[derive(Debug)]
 pub struct Api {
     /// The state that ID-only nodes have too.
     pub common: Arc<IdApi>,
     pub create: Arc<CreateLinks>,
+    pub link_metrics: LinkMetrics,
     /// Managing links.
     pub links: ManageLinks,
     /// Listing and searching links.
@@ -213,7 +221,7 @@ pub struct RespPort {
 impl IdApi {
     /// False on a node that serves only IDs.
     pub const fn has_links(&self) -> bool {
-        self.known_domains.is_some()
+        self.shortener.is_some()
     }
 }
 

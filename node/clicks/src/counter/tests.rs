@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::ClickChunk;
 use stint_model::ports::clock::{Clock as _, SystemClock};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_telemetry::metrics::Registry;
 
 use super::*;

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use stint_model::domain::history::FieldChange;
+use stint_model::rejection::Rejection;
 
 use crate::record::Record;
 
@@ -18,18 +19,6 @@ pub struct Answer {
     #[serde(flatten)]
     pub change: Change,
     pub problem: Option<Rejection>,
-}
-
-/// The server's error for one request, as in a response of the type `application/problem+json`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-pub struct Rejection {
-    pub status: u16,
-    #[serde(rename = "type")]
-    pub kind: String,
-    pub title: String,
-    pub field: Option<Box<str>>,
-    pub detail: String,
-    pub request_id: Option<String>,
 }
 
 /// What an update has done to a link that existed.

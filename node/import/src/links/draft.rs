@@ -111,7 +111,8 @@ impl Draft {
             let url = campaign::add(url, &self.campaign, &mut self.notes);
             self.link.set("url", url);
             if let Some(url) = self.link.text("expired_url").filter(|url| url.starts_with("http")) {
-                self.link.set("expired_url", campaign::add(url, &self.campaign, &mut Vec::new()));
+                let url = campaign::add(url, &self.campaign, &mut Vec::new());
+                self.link.set("expired_url", url);
             }
         } else if !self.campaign.is_empty() {
             self.notes.push(Note::CampaignWithoutTarget);

@@ -8,8 +8,9 @@ use stint_model::domain::link_field::LinkField;
 use stint_model::domain::redirect::RedirectStatus;
 use stint_model::domain::social::{ImageUrl, SocialDescription, SocialTitle};
 use stint_model::domain::target_url::TargetUrl;
+use stint_model::rejection::Rejection;
 
-use super::answer::{Answer, Change, Rejection};
+use super::answer::{Answer, Change};
 use super::claims::Claims;
 use super::effect::Effect;
 use super::names::check_on;

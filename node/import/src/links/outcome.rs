@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Rejection};
+use super::answer::Answer;
 use super::effect::Effect;
 use super::row::Row;
 use crate::hint::{Hint, Message};
 use crate::record::Record;
 use crate::refusal::Refusal;
+use stint_model::rejection::Rejection;
 
 /// The result of a row.
 #[derive(Debug, Clone, PartialEq, Eq)]

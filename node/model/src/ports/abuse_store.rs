@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use stint_idgen::Key;
 
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::hosts::HostPattern;
 use crate::domain::label::Title;
 use crate::domain::timestamp::UnixMs;

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::timestamp::UnixMs;
 
 /// An administrative change that somebody has requested.

@@ -3,7 +3,8 @@
 use async_trait::async_trait;
 use stint_idgen::{IdRange, Lane};
 
-use super::link_store::{FenceStore, StoreError};
+use super::fence_store::FenceStore;
+use super::store_error::StoreError;
 
 /// The name under which the database records Redis as a source of link keys. It is the same for every Redis server,
 /// because the database decides which blocks can be used.

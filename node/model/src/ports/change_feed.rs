@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use stint_idgen::Key;
 
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 
 /// A committed change of a link, or the creation of a link with an alias.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

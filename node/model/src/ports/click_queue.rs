@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::statistics::count::Count;
 use crate::domain::timestamp::UnixMs;

@@ -11,7 +11,7 @@ use stint_idgen::Key;
 pub use self::day_sum::{DaySum, DaySumBuilder, FirstDays, SumsOf};
 pub use self::history::{Depth, HistoryBuilder, HistoryQuery, HistoryRow, QuarterRange};
 use super::click_queue::ClickQueue;
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::short_domain::DomainId;
 use crate::domain::statistics::leaders::Leaders;

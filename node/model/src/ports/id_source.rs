@@ -7,7 +7,7 @@ use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Re
 use stint_idgen::{IdRange, Key};
 
 use super::coordination::{Allocator, CoordinationError};
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::timestamp::UnixMs;
 
 /// The largest block that a namespace grants at once. Each node's settings limit its blocks further.

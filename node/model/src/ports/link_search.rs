@@ -6,7 +6,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use stint_idgen::Key;
 
-use super::link_store::{ListQuery, StoreError};
+use super::link_store::ListQuery;
+use super::store_error::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;

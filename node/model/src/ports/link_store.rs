@@ -3,15 +3,14 @@
 mod edit;
 mod editor;
 
-use std::error::Error;
-use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::{Key, Lane};
+use stint_idgen::Key;
 
 pub use self::edit::{Edit, EditRefusal, LinkChange, Rename};
 pub use self::editor::{Editor, Expected, Records};
+use super::store_error::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::link::{Link, LinkContent, Naming};
@@ -20,56 +19,6 @@ use crate::domain::short_domain::{NameSet, Place};
 use crate::domain::sparse::Sparse;
 use crate::domain::target_url::UrlHash;
 use crate::domain::timestamp::UnixMs;
-
-/// Why a store gave no result. It can be cloned, because the error of a batch goes to every request in it.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum StoreError {
-    /// The store is unreachable, full or overloaded. In most cases nothing was written, but a commit that failed may
-    /// have succeeded.
-    #[error("the link store is not available: {operation}")]
-    Unavailable {
-        /// The operation that failed.
-        operation: &'static str,
-        /// The driver's error.
-        #[source]
-        source: Arc<dyn Error + Send + Sync>,
-    },
-    /// The store refused a statement, and will do so again until an operator changes something, such as a privilege.
-    #[error("the link store refuses a statement: {operation}")]
-    Refused {
-        /// The operation that failed.
-        operation: &'static str,
-        /// Whether the statement may succeed with other values, for example if a constraint refused it.
-        is_about_values: bool,
-        /// The driver's error.
-        #[source]
-        source: Arc<dyn Error + Send + Sync>,
-    },
-    /// The store contains an invalid value.
-    #[error("the link store contains an invalid value: {what}")]
-    Corrupt { what: &'static str },
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("the statement took too long")]
-struct TimedOut(#[source] Box<dyn Error + Send + Sync>);
-
-impl StoreError {
-    /// The store works, but has stopped a statement that took too long.
-    pub fn timed_out(operation: &'static str, error: impl Error + Send + Sync + 'static) -> Self {
-        Self::Unavailable { operation, source: Arc::new(TimedOut(Box::new(error))) }
-    }
-
-    /// Whether this error is from [`StoreError::timed_out`].
-    pub fn is_timeout(&self) -> bool {
-        matches!(self, Self::Unavailable { source, .. } if source.is::<TimedOut>())
-    }
-
-    /// Whether the same call can succeed later.
-    pub const fn retryable(&self) -> bool {
-        matches!(self, Self::Unavailable { .. })
-    }
-}
 
 /// A new link to store.
 #[derive(Clone, Debug)]
@@ -372,37 +321,4 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// Deletes some of the idempotency keys that are older than `moment`. Returns how many; 0 means that none are left.
     async fn forget_idempotency_before(&self, moment: UnixMs) -> Result<u64, StoreError>;
-}
-
-/// The database's record of a lane (a range of link keys): which source issues its keys, and how many it may have
-/// issued.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LaneMark {
-    /// The identity of the source, such as the ID of the allocators' group.
-    pub source: String,
-    /// One past the highest counter that may have been issued.
-    pub mark: u64,
-}
-
-/// Stores the records that prevent a database from being used with the wrong source of IDs or the wrong code key.
-#[async_trait]
-pub trait FenceStore: Send + Sync + std::fmt::Debug + 'static {
-    /// Stores `fingerprint` as the code key's fingerprint, unless the database has one. Returns the stored fingerprint.
-    async fn claim_code_key(&self, fingerprint: &str) -> Result<String, StoreError>;
-
-    /// Which source issues this lane (a range of link keys), and how far it is used. `None` if no source has claimed
-    /// it.
-    async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError>;
-
-    /// Claims a lane (a range of link keys) for `source`, unless it is already claimed. Returns the recorded source and
-    /// the lane's high-water mark.
-    async fn claim_lane(&self, lane: Lane, source: &str) -> Result<LaneMark, StoreError>;
-
-    /// Assigns a lane (a range of link keys) to another source, and keeps its high-water mark. This is for repairs with
-    /// `--repair-ids`.
-    async fn replace_lane_source(&self, lane: Lane, source: &str) -> Result<(), StoreError>;
-
-    /// Raises the high-water mark of a lane (a range of link keys). This must happen before any key below `mark` is
-    /// issued. Returns false if the lane has another source.
-    async fn raise_mark(&self, lane: Lane, source: &str, mark: u64) -> Result<bool, StoreError>;
 }

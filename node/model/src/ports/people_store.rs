@@ -2,13 +2,13 @@
 
 use async_trait::async_trait;
 
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::access::{ApiKeyHash, OwnerId};
 use crate::domain::color::DarkColor;
+use crate::domain::domain_id::DomainId;
 use crate::domain::label::Title;
 pub use crate::domain::person::Team;
 use crate::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
-use crate::domain::short_domain::DomainId;
 use crate::domain::timestamp::UnixMs;
 
 /// A person to store.

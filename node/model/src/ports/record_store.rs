@@ -3,7 +3,8 @@
 use async_trait::async_trait;
 use stint_idgen::Key;
 
-use super::link_store::{ListPosition, Records, StoreError};
+use super::link_store::{ListPosition, Records};
+use super::store_error::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::bin::Binned;

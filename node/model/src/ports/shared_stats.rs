@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use stint_idgen::Key;
 
 use super::key_store::Maker;
-use super::link_store::StoreError;
+use super::store_error::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::person::PersonId;
 use crate::domain::statistics::subject::Subject;

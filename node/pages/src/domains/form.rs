@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{parse_field, parse_optional, read_upload};
-use stint_api::http::html::form::parse_fields;
+use stint_api::http::html::fields::parse_fields;
 use stint_api::http::html::session::Session;
 use stint_api::http::html::token::Token;
 use stint_api::http::state::Api;

@@ -6,8 +6,7 @@ use stint_api::http::html::format::{sentence, time};
 use stint_import::{Effect, EffectKind, Excerpt, Outcome, Row};
 use stint_model::domain::timestamp::UnixMs;
 
-use super::preview::heading;
-use super::reading::with_quotation_marks;
+use super::reading::{heading, with_quotation_marks};
 use crate::changes::{label, words};
 
 /// How many links are listed.

@@ -9,7 +9,7 @@ use stint_model::domain::timestamp::UnixMs;
 
 use super::differences::{Differences, fingerprint};
 use super::form::Upload;
-use super::reading::{ReadFailure, Reading, advice, in_own_words, notes, reason, shown};
+use super::reading::{ReadFailure, Reading, advice, heading, in_own_words, notes, reason, shown};
 
 /// How many links are shown as examples.
 const EXAMPLES: usize = 5;
@@ -234,9 +234,4 @@ fn readable(host: &str) -> String {
 /// Such as `1 link` or `1,200 links`.
 pub(super) fn count(count: u64, thing: &str) -> String {
     format!("{} {thing}{}", number(count), if count == 1 { "" } else { "s" })
-}
-
-/// The words with a capital letter at their beginning.
-pub(super) fn heading(words: &str) -> String {
-    sentence(words).trim_end_matches('.').to_owned()
 }

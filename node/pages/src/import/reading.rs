@@ -184,6 +184,11 @@ pub(super) fn with_quotation_marks(text: &str) -> String {
     quotes.zip(text.split('`')).flat_map(<[&str; 2]>::from).collect()
 }
 
+/// The words with a capital letter at their beginning.
+pub(super) fn heading(words: &str) -> String {
+    sentence(words).trim_end_matches('.').to_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,8 +20,8 @@ use stint_service::creator::Creator;
 use super::differences::Differences;
 use super::form::Upload;
 use super::once;
-use super::preview::{LISTED, count, heading};
-use super::reading::{Reading, notes, reason, shown};
+use super::preview::{LISTED, count};
+use super::reading::{Reading, heading, notes, reason, shown};
 
 /// How many new links the page shows.
 const SHOWN_LINKS: usize = 20;

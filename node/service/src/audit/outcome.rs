@@ -3,9 +3,7 @@
 
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::IdError;
-use stint_model::ports::link_store::StoreError;
-
-use crate::short_domains::DomainError;
+use stint_model::ports::store_error::StoreError;
 
 /// The error of a change that the audit log records.
 pub trait ChangeError {
@@ -25,12 +23,6 @@ pub(super) fn has_succeeded<T>(outcome: &Result<T, impl ChangeError>) -> Option<
 impl ChangeError for StoreError {
     fn may_have_succeeded(&self) -> bool {
         self.retryable() && !self.is_timeout()
-    }
-}
-
-impl ChangeError for DomainError {
-    fn may_have_succeeded(&self) -> bool {
-        matches!(self, Self::Store(error) if error.may_have_succeeded())
     }
 }
 

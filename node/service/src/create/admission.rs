@@ -5,7 +5,8 @@ use stint_model::domain::alias::{Alias, OwnWords};
 use stint_model::domain::link::{LinkContent, max_former_codes};
 use stint_model::domain::short_domain::DomainId;
 
-use super::{Author, CreateError, CreateLinks, CreateRequest};
+use super::{CreateError, CreateLinks, CreateRequest};
+use crate::author::Author;
 use crate::short_domains::DomainError;
 
 impl CreateRequest {

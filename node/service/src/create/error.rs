@@ -4,7 +4,7 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::alias_length::AliasLength;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::id_source::IdError;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::batch::BatchError;
 use stint_tasks::shares::Busy;
 

@@ -10,8 +10,8 @@ use stint_idgen::{Key, Lane};
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Title;
 use stint_model::ports::entropy::Entropy;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
+use stint_model::ports::store_error::StoreError;
 
 /// Link keys for additional and restored names that aren't valid codes.
 ///

@@ -12,7 +12,7 @@ use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{KeySettings, ManageKeys, NewEnd};
 

@@ -18,12 +18,12 @@ use stint_idgen::CodeKey;
 use stint_model::domain::access::{ApiKeyHash, Caller, Scope, Scopes};
 use stint_model::domain::identity::{Credential, Identity};
 use stint_model::domain::permit::{Denied, Permit, ReadLinks, WriteLinks};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use subtle::ConstantTimeEq as _;
 use tokio::sync::Mutex;
 
 use super::{CACHED_FOR, IdentifyCallers, MAX_CACHED, ManageKeys};
-use crate::create::Author;
+use crate::author::Author;
 
 /// A timed signature (YOURLS' hash of a time and a token) doesn't identify its API key, so it is tried against this
 /// many of the most recently used keys with link scopes. This limits the cost of an unauthenticated request.

@@ -12,8 +12,9 @@ use stint_model::domain::bin::Binned;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::permit::{Permit, ReadLinks, Whose, WriteLinks};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{Edit, Expected, ListPosition, Records, StoreError};
+use stint_model::ports::link_store::{Edit, Expected, ListPosition, Records};
 use stint_model::ports::record_store::{BinPage, BinQuery};
+use stint_model::ports::store_error::StoreError;
 
 use super::{LinkError, ManageLinks, is_audited};
 use crate::long_reads::ReadError;

@@ -13,7 +13,8 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::label::Title;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::{Administer, Permit, ReadLinks};
-use stint_model::ports::link_store::{Edit, Expected, StoreError};
+use stint_model::ports::link_store::{Edit, Expected};
+use stint_model::ports::store_error::StoreError;
 
 use super::{LinkError, ManageLinks};
 

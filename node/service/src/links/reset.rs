@@ -6,7 +6,7 @@ use stint_model::domain::history::Action;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::{Permit, WriteLinks};
 use stint_model::ports::click_store::{Reset, ResetProgress};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_telemetry::failing::TaskMonitor;
 use tokio::time::{Instant, sleep};
 

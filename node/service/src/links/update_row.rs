@@ -20,7 +20,8 @@ use super::field_set::FieldSet;
 use super::row_names::all_names;
 use super::saved_row::{SavedRow, SinceSaved};
 use super::{ChangeRequest, LinkError, ManageLinks, is_audited, is_own};
-use crate::create::{Author, CreateError, CreateRequest};
+use crate::author::Author;
+use crate::create::{CreateError, CreateRequest};
 
 /// How a row of a bulk request is applied. By default, it only creates a link.
 #[derive(Clone, Debug, Default)]

@@ -9,7 +9,8 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Denied, Permit, ReadLinks, Whose};
 use stint_model::ports::link_search::{ClickPosition, is_full_page, keep_newest};
-use stint_model::ports::link_store::{ListPosition, ListQuery, StoreError};
+use stint_model::ports::link_store::{ListPosition, ListQuery};
+use stint_model::ports::store_error::StoreError;
 
 use super::{ClickPage, ListLinks, ListPage, MAX_TAGS_IN_USE};
 

@@ -10,7 +10,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Administer, Permit, Whose};
 use stint_model::domain::short_domain::{DomainName, ShortDomain};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::ManageShortDomains;
 use crate::lists::{ListPage, ListRequest};

@@ -17,8 +17,8 @@ use stint_model::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
 use stint_model::domain::rate::Client;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::random_128;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::{Invitation, Inviter, NewPerson};
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::shares::Party;
 
 use super::sign_in::parse_name;

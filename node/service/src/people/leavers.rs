@@ -10,9 +10,9 @@ use std::collections::HashSet;
 use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::domain::person::{Person, PersonId};
 use stint_model::ports::key_store::KeyRecord;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::Invitation;
 use stint_model::ports::shared_stats::{About, Shareable};
+use stint_model::ports::store_error::StoreError;
 
 use super::members::{Intent, Member, Removal};
 use super::{ManagePeople, PeopleError};

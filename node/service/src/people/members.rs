@@ -2,7 +2,7 @@
 
 use stint_model::domain::permit::{Administer, ManageTeam, Permit};
 use stint_model::domain::person::{Person, PersonId, Rank, Role};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{ManagePeople, PeopleError};
 

@@ -4,7 +4,7 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::color::DarkColor;
 use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::domain::short_domain::{DomainId, ShortDomain};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::ManagePeople;
 

@@ -10,8 +10,8 @@ use stint_model::domain::admission::{NotAdmitted, team_number};
 use stint_model::domain::identity::{Credential, Identity};
 use stint_model::domain::label::Title;
 use stint_model::domain::person::{Person, Role, Team};
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::NewPerson;
+use stint_model::ports::store_error::StoreError;
 
 use super::{ManagePeople, PeopleError, SignedIn, SsoIdentity};
 

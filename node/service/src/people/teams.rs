@@ -9,8 +9,8 @@ use stint_model::domain::identity::Credential;
 use stint_model::domain::label::Title;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::domain::person::{REMOVED_TEAM, Team};
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::Holding;
+use stint_model::ports::store_error::StoreError;
 
 use super::{ManagePeople, PeopleError};
 

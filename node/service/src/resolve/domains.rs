@@ -10,7 +10,7 @@ use stint_idgen::Key;
 use stint_model::domain::alias::{Alias, is_reserved, with_name_on};
 use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::{DomainId, NameSet};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{Located, Named, ResolveLinks, possible_name};
 use crate::short_domains::ShortDomains;

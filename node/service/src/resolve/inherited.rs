@@ -10,7 +10,7 @@ use std::sync::Arc;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::{DomainId, NameSet};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::ResolveLinks;
 use super::paths::names_in;

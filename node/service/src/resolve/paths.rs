@@ -15,7 +15,8 @@ use percent_encoding::percent_decode_str;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, MAX_SEGMENTS, trim_punctuation};
 use stint_model::domain::short_domain::{DomainId, NameSet};
-use stint_model::ports::link_store::{ReplicaAnswer, Replicas, StoreError};
+use stint_model::ports::link_store::{ReplicaAnswer, Replicas};
+use stint_model::ports::store_error::StoreError;
 
 use super::{Located, Named, ResolveLinks, possible_name};
 

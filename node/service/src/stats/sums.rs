@@ -16,7 +16,7 @@ use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::SumsOf;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_telemetry::failing::TaskMonitor;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};

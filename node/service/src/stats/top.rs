@@ -13,7 +13,7 @@ use stint_model::domain::statistics::calendar::Calendar;
 use stint_model::domain::statistics::leaders::{Leaders, MAX_LEADERS};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::top_tags::Tags;
 use super::{LinkStats, ReportRequest, Selection, Source};

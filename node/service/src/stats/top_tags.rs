@@ -12,7 +12,7 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::caseless;
 use stint_model::domain::link::Link;
 use stint_model::domain::statistics::subject::Subject;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{LinkStats, Ranked, ReportRequest};
 use crate::lists::LinkFilter;

@@ -79,8 +79,8 @@ mod tests {
     use stint_link_cache::MemoryLinkCache;
     use stint_model::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
     use stint_model::ports::clock::ManualClock;
-    use stint_model::ports::link_store::StoreError;
     use stint_model::ports::spawn::Spawn as _;
+    use stint_model::ports::store_error::StoreError;
     use stint_redis::cache::disabled::NoSharedCache;
     use stint_tasks::lifecycle::Tasks;
     use stint_telemetry::metrics::Registry;

@@ -9,7 +9,7 @@ use stint_allocator::group::Group;
 use stint_id_sources::raft::RaftIds;
 use stint_model::domain::database::{self, Cause, WriteBlocker};
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_service::health::{Allocators, Component, Condition, Health, Optional};
 use stint_storage::sqlite::SqliteStore;
 use stint_tasks::lifecycle::Tasks;

@@ -16,7 +16,7 @@ use stint_allocator::log_store::StoreError;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Stamped, State};
 use stint_model::ports::coordination::{Allocator as _, NamespaceReport};
-use stint_model::ports::link_store::LaneMark;
+use stint_model::ports::fence_store::LaneMark;
 use stint_service::patterns::PatternReport;
 use tempfile::TempDir;
 

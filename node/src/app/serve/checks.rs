@@ -10,7 +10,7 @@ use stint_id_sources::raft::links_spec;
 use stint_idgen::{CodeKey, Lane};
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_redis::server::RedisServer;
 use stint_service::fence::{
     FenceError, check_code_key, check_raft_lane, check_workers, claim_block_lane, same_code_key,

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::ports::click_store::{HistoryQuery, HistoryRow};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 /// Which sums to read: the tag's key, the first day, the last day, and whether to read the counts too.
 pub(crate) type Wanted = (i64, i32, i32, bool);

@@ -5,7 +5,7 @@ use stint_idgen::Key;
 use stint_model::domain::hosts::HostPattern;
 use stint_model::domain::label::Title;
 use stint_model::ports::abuse_store::{AbuseStore, DomainEntry, Report};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::{key, moment};

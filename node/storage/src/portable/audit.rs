@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use stint_model::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::moment;

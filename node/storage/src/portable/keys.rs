@@ -7,7 +7,7 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::{KeyRecord, KeyStore, Maker, NewKey};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::teams::put_team;
 use super::{Portable, Statements, Value, number, text};

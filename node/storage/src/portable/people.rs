@@ -9,8 +9,8 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::{Holding, Invitation, Inviter, NewPerson, PeopleStore};
+use stint_model::ports::store_error::StoreError;
 
 use super::teams::{self, team};
 use super::{Portable, Statements, Value, number, text};

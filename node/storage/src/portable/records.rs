@@ -14,8 +14,9 @@ use stint_model::domain::redirect::RedirectOptions;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_search::PAGE_BYTES;
-use stint_model::ports::link_store::{Edit, ListPosition, Records, StoreError};
+use stint_model::ports::link_store::{Edit, ListPosition, Records};
 use stint_model::ports::record_store::{BinPage, BinQuery, RecordStore};
+use stint_model::ports::store_error::StoreError;
 
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::{key, moment};

@@ -5,8 +5,8 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::Maker;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
+use stint_model::ports::store_error::StoreError;
 
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::key;

@@ -6,8 +6,8 @@ use stint_model::domain::alias::{Alias, OwnWords};
 use stint_model::domain::label::Title;
 use stint_model::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, OtherHost, ShortDomain};
 use stint_model::domain::target_url::TargetUrl;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
+use stint_model::ports::store_error::StoreError;
 
 use super::{Portable, Statements, Value, number, text};
 

@@ -4,8 +4,8 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Title;
 use stint_model::domain::person::{REMOVED_TEAM, Team};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::Holding;
+use stint_model::ports::store_error::StoreError;
 
 use super::{Statements, number, text};
 

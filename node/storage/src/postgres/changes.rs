@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{PgStore, failed};
 use crate::columns::key;

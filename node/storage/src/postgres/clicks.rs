@@ -25,7 +25,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::{
     ClickStore, ClickTotals, HistoryQuery, Reset, ResetProgress, Salt, SumsOf, Sweep,
 };
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::connection::was_rolled_back;
 use super::failed;

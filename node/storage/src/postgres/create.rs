@@ -15,7 +15,8 @@ mod tests;
 use std::time::Duration;
 
 use sqlx::PgConnection;
-use stint_model::ports::link_store::{CreateOutcome, NewLink, StoreError};
+use stint_model::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::ports::store_error::StoreError;
 use tokio::time::{Instant, sleep};
 
 use self::streak::Plan;

@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use sqlx::postgres::PgPool;
 use stint_idgen::{IdRange, Lane};
 use stint_model::ports::block_store::BlockStore;
-use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_model::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ports::store_error::StoreError;
 
 use super::PgStore;
 use super::servers::JUMP;

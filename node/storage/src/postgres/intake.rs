@@ -12,7 +12,7 @@ use futures_util::TryStreamExt as _;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection};
 use stint_model::domain::statistics::retention;
-use stint_model::ports::link_store::LaneMark;
+use stint_model::ports::fence_store::LaneMark;
 
 use super::MigrateError;
 use super::servers::{MOVING, Writable, connect_writable};

@@ -14,8 +14,9 @@ use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{
     CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, ReplicaAnswer, Replicas,
-    StoreError, VisitOutcome,
+    VisitOutcome,
 };
+use stint_model::ports::store_error::StoreError;
 
 use super::connection::ANSWERED_WITHIN;
 use super::row::{self, owner_id, select_page};

@@ -1,7 +1,7 @@
 //! Runs the statements that are the same in both databases.
 
 use sqlx::postgres::PgPool;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::connection::was_rolled_back;
 use super::{PgStore, failed};

@@ -8,7 +8,7 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::Link;
 use stint_model::ports::link_search::PAGE_BYTES;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use crate::link_row::{self, BOOKKEEPING, Cell, Row, StoredTags};
 

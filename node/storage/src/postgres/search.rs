@@ -19,7 +19,8 @@ use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::search_text::{Words, tag_term};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_search::{ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf};
-use stint_model::ports::link_store::{ListQuery, StoreError};
+use stint_model::ports::link_store::ListQuery;
+use stint_model::ports::store_error::StoreError;
 
 use super::row::{self, LinkRow, Statement, owner_id, select_page};
 use super::{PgStore, failed};

@@ -13,7 +13,8 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use sqlx::postgres::PgPool;
 use sqlx::{Executor as _, SqlStr};
-use stint_model::ports::link_store::{NEXT_SERVER_AFTER, StoreError};
+use stint_model::ports::link_store::NEXT_SERVER_AFTER;
+use stint_model::ports::store_error::StoreError;
 use tokio::time::{Instant, Timeout, timeout};
 
 use super::connection::{ANSWERED_WITHIN, is_broken, is_server_failure, no_answer};

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use sqlx::PgPool;
 use stint_idgen::Key;
-use stint_model::ports::link_store::{StoreError, VisitOutcome};
+use stint_model::ports::link_store::VisitOutcome;
+use stint_model::ports::store_error::StoreError;
 
 use super::PgStore;
 use super::connection::code;

@@ -1,7 +1,7 @@
 //! The token in which the shorteners record how far the allocators had come.
 
 use sqlx::postgres::PgPool;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::PgStore;
 

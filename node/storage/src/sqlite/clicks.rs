@@ -17,7 +17,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::{
     ClickStore, ClickTotals, HistoryQuery, Reset, ResetProgress, Salt, SumsOf, Sweep,
 };
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{SqliteStore, begin, failed};
 use crate::clicks::reads::{clicks_of_each, first_day, history};

@@ -11,7 +11,8 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::target_url::UrlHash;
-use stint_model::ports::link_store::{CreateOutcome, NewLink, StoreError};
+use stint_model::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::ports::store_error::StoreError;
 
 use super::row::{LinkRow, values};
 use super::{SqliteStore, begin, failed};

@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 use stint_idgen::Lane;
-use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_model::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ports::store_error::StoreError;
 
 use super::SqliteStore;
 use crate::portable::{Statements as _, number, text};

@@ -12,8 +12,9 @@ use stint_model::domain::label::Tags;
 use stint_model::domain::link::Link;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{
-    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
+    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, VisitOutcome,
 };
+use stint_model::ports::store_error::StoreError;
 
 use super::create::create_pointer;
 use super::row::{LinkRow, values};

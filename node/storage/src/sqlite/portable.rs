@@ -1,6 +1,6 @@
 //! Runs the statements that are the same in both databases.
 
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::{SqliteStore, failed};
 use crate::portable::{Row, Statements, Value, bind};

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde_json::Value;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::Link;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use crate::link_row::{Cell, Cells, Row, StoredTags};
 

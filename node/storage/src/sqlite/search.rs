@@ -17,7 +17,8 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_search::{
     ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf, is_full_page, keep_newest,
 };
-use stint_model::ports::link_store::{ListQuery, StoreError};
+use stint_model::ports::link_store::ListQuery;
+use stint_model::ports::store_error::StoreError;
 use tokio::time::Instant;
 
 use super::lists::{by_clicks, live_links};

@@ -11,9 +11,10 @@ use stint_model::domain::label::Tags;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::fence_store::FenceStore as _;
 use stint_model::ports::key_store::{Maker, NewKey};
 use stint_model::ports::link_store::{
-    CreateOutcome, Edit, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
+    CreateOutcome, Edit, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
 };
 use tempfile::TempDir;
 

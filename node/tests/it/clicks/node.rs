@@ -25,8 +25,8 @@ use stint_model::ports::click_store::{
 };
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::OsEntropy;
-use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::ports::store_error::StoreError;
 use stint_redis::server::RedisServer;
 use stint_storage::postgres::clicks::PgClickStore;
 use stint_storage::postgres::servers::Servers;

@@ -11,7 +11,7 @@ use stint_model::domain::rate::{Policy, Rate};
 use stint_model::domain::target_url::TargetUrlError;
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::{IdError, SnowflakeError};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use stint_service::create::{CreateError, TargetField};
 use stint_service::decode_ids::DecodeError;
 use stint_service::issue_ids::IssueError;

@@ -12,7 +12,7 @@ use axum::response::Response;
 use stint_model::domain::label::Title;
 use url::form_urlencoded;
 
-use super::form::is_multipart;
+use super::fields::is_multipart;
 use super::layout::{Layout, Section, page};
 use super::session::Session;
 use super::token::Token;

@@ -11,7 +11,7 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::Team;
 use subtle::ConstantTimeEq;
 
-use super::form::parse_fields;
+use super::fields::parse_fields;
 use super::session::Session;
 use crate::http::error::{Problem, ProblemKind};
 

@@ -67,13 +67,15 @@ impl Exchange<'_> {
     /// timeout, or because it ended in the lookup of the sender.
     #[cold]
     pub(super) fn count_failure(&self, unconfirmed: Option<Unconfirmed>, has_timed_out: bool) {
-        let metrics = &self.api.link_metrics;
-        match (self.work().purpose, unconfirmed) {
-            (Purpose::Redirects, _) if has_timed_out => metrics.failed.increment(1),
-            (Purpose::NewLinks, Some(Unconfirmed::SeenBefore)) => metrics.create_failed.increment(1),
-            (Purpose::Ids, Some(Unconfirmed::Stranger)) => self.api.failures.of_strangers.count(Port::Http),
+        let metrics = self.api.shortener.as_ref().map(|it| &it.metrics);
+        match (self.work().purpose, unconfirmed, metrics) {
+            (Purpose::Redirects, _, Some(metrics)) if has_timed_out => metrics.failed.increment(1),
+            (Purpose::NewLinks, Some(Unconfirmed::SeenBefore), Some(metrics)) => metrics.create_failed.increment(1),
+            (Purpose::Ids, Some(Unconfirmed::Stranger), _) => self.api.failures.of_strangers.count(Port::Http),
             // A bulk request counts each of its rows itself.
-            (Purpose::NewLinks, None) if has_timed_out && self.route != BULK => metrics.create_failed.increment(1),
+            (Purpose::NewLinks, None, Some(metrics)) if has_timed_out && self.route != BULK => {
+                metrics.create_failed.increment(1);
+            }
             _ => {}
         }
     }

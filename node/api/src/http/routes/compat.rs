@@ -19,7 +19,7 @@ use stint_model::domain::identity::Credential;
 use stint_model::domain::label::MAX_TITLE_LENGTH;
 use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::NameSet;
-use stint_service::create::Author;
+use stint_service::author::Author;
 use stint_service::creator::Creator;
 use stint_service::keys::tokens::{Bearer, TokenError};
 use stint_service::limits::Allowance;

@@ -44,7 +44,7 @@ use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems,
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
 use crate::http::hosts;
-use crate::http::html::form::{SMALL_FORM, parse_fields, read_fields};
+use crate::http::html::fields::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::html::message::{self, Button};
 use crate::http::html::visitor::Visitor;
 use crate::http::limits::Sender;

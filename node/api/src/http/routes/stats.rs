@@ -1,6 +1,6 @@
 //! `/api/v1/stats`: statistics of an owner's links, of all links, and of codes that don't exist.
 
-mod live;
+pub(crate) mod live;
 
 pub(crate) mod view;
 pub(crate) mod wire;

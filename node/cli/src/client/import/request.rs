@@ -3,7 +3,8 @@
 use std::collections::HashSet;
 
 use serde_json::{Value, json};
-use stint_import::{Answer, Outcome, Record, Rejection, Row};
+use stint_import::{Answer, Outcome, Record, Row};
+use stint_model::rejection::Rejection;
 
 use crate::client::error::ClientError;
 use crate::client::http::{self, ApiClient, Call};

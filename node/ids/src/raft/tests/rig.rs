@@ -18,8 +18,9 @@ use stint_model::ports::coordination::{
     NamespaceStatus,
 };
 use stint_model::ports::entropy::Entropy;
+use stint_model::ports::fence_store::{FenceStore, LaneMark};
 use stint_model::ports::id_source::{IdError, KeySource as _};
-use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{IdMetrics, Registry};
 use tokio::sync::Semaphore;

@@ -15,7 +15,7 @@ use crate::domain::statistics::period::Day;
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::Tally;
 use crate::domain::statistics::values::Sum;
-use crate::ports::link_store::StoreError;
+use crate::ports::store_error::StoreError;
 
 /// The size limit for a day's referrers and other values. Sums are never truncated, so a larger day gets no sum.
 const MAX_VALUES: usize = 256 << 10;

@@ -10,7 +10,7 @@ use crate::domain::statistics::period::{Day, Period, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::{History, Tally};
 use crate::domain::statistics::values::{Kind, MAX_REPORTED, MAX_STORED, Sum, Values};
-use crate::ports::link_store::StoreError;
+use crate::ports::store_error::StoreError;
 
 /// Which clicks to read.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 //! ended. It returns the number of rows, and its new position.
 
 use stint_model::ports::click_store::Sweep;
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 
 use super::PgClickStore;
 use crate::postgres::failed;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use stint_model::ports::click_queue::{Counted, TransactionTime};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use tokio::time::Instant;
 
 use super::{LOCK, lock_statistics, rows};

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
-use stint_model::ports::link_store::StoreError;
+use stint_model::ports::store_error::StoreError;
 use tokio::time::Instant;
 
 use super::{PgClickStore, counting};

@@ -4,7 +4,8 @@ use sqlx::PgConnection;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
-use stint_model::ports::link_store::{NewLink, StoreError};
+use stint_model::ports::link_store::NewLink;
+use stint_model::ports::store_error::StoreError;
 
 use super::Earlier;
 use crate::new_links::{Existing, earlier_request, keys_to_find, names_to_find, reusable_hash};

@@ -3,7 +3,7 @@
 
 use stint_idgen::{IdRange, Lane};
 use stint_model::ports::block_store::BlockStore as _;
-use stint_model::ports::link_store::FenceStore as _;
+use stint_model::ports::fence_store::FenceStore as _;
 
 use super::*;
 

@@ -17,7 +17,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
 use stint_model::ports::link_store::Expected;
-use stint_service::create::Author;
+use stint_service::author::Author;
 use stint_service::health::Check;
 use stint_service::keys::tokens::Bearer;
 use stint_service::lists::ListRequest;

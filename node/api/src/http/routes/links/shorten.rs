@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use stint_model::domain::access::{ApiKeyHash, Scope, Scopes};
 use stint_model::domain::identity::Credential;
-use stint_service::create::Author;
+use stint_service::author::Author;
 use stint_service::creator::Creator;
 use utoipa::IntoParams;
 

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use stint_model::domain::alias::WantedAlias;
 use stint_model::domain::link::MAX_RESTORED_CLICKS;
-use stint_service::create::{Author, Restored};
+use stint_service::author::Author;
+use stint_service::create::Restored;
 use utoipa::ToSchema;
 
 use super::MAX_VISITS;
