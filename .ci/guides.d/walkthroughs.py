@@ -151,7 +151,7 @@ def start_restored_shorteners(network: Network, backup: Guide) -> None:
 
 
 def restore_directory(machine: Machine, backup: Guide) -> None:
-    """A backup or a restore that fails destroys nothing. node/tests/it/backup.rs runs both with Stint's data."""
+    """A backup or a restore that fails destroys nothing. node/tests/it/program/data/backup.rs runs both with Stint's data."""
     machine.run("mkdir stint-data; seq 10000 >stint-data/links")
     backup.follow("back up one process")
     machine.run("touch stint-data/later")

@@ -22,7 +22,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use stint_idgen::CodeKey;
-use stint_model::domain::access::ApiKey;
+use stint_model::access::ApiKey;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::file_lock::FileLock;
 

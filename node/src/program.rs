@@ -31,7 +31,7 @@ use stint_config::{
 use stint_model::ports::clock::SystemClock;
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::release;
-use stint_service::keys_file::KeysFile;
+use stint_service::access::keys_file::KeysFile;
 use stint_tasks::lifecycle::Signals;
 use stint_telemetry::log::{self, print_error};
 use stint_telemetry::traces::Traces;

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use stint_service::cluster::{FeatureStatus, InspectCluster, Overview};
+use stint_service::diagnosis::{FeatureStatus, InspectCluster, Overview};
 use stint_service::health::{Check, Condition, Health};
 use stint_tasks::lifecycle::Readiness;
 use stint_telemetry::log::LogLevel;

@@ -8,8 +8,8 @@ mod promotion;
 mod rollback;
 
 use serde::Serialize;
-use stint_model::domain::database::Cause;
-use stint_service::cluster::{Feature, FeatureStatus, Finding, Overview};
+use stint_model::health::database::Cause;
+use stint_service::diagnosis::{Feature, FeatureStatus, Finding, Overview};
 use utoipa::ToSchema;
 
 pub use self::advice::{Advice, headroom, short_name};

@@ -3,6 +3,7 @@
 
 pub mod admin;
 pub mod diagnosis;
+pub mod format;
 pub mod http;
 pub mod problem;
 pub mod resp;

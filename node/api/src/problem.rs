@@ -24,8 +24,8 @@ pub use failures::Failures;
 use http::StatusCode;
 pub(crate) use refusals::{Key, Refused};
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::timestamp::UnixMs;
-use stint_service::limits::Excess;
+use stint_model::values::timestamp::UnixMs;
+use stint_service::access::limits::Excess;
 pub(crate) use waits::{SLOW, Wait, WaitEnd};
 
 /// How many characters a detail and the name of a field can have. Both may quote the request.

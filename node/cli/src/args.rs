@@ -2,45 +2,42 @@
 //!
 //! Usage errors exit with 64, as configuration errors do. `--help` and `--version` exit with 0.
 
-mod allocator;
 mod client;
-mod cluster;
 mod dev;
 mod doctor;
-mod domains;
 mod ids;
-mod link_fields;
 mod links;
 mod moving;
-mod patterns;
-mod pools;
-mod reading;
 mod serve;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-pub use allocator::AllocatorArgs;
+pub use self::ids::allocator::AllocatorArgs;
+pub use self::ids::cluster::{
+    AddArgs, ClusterCommand, GroupArgs, RecordArgs, RecoverArgs, RemoveArgs, StatusArgs, TransferArgs,
+};
+pub use self::ids::patterns::{CreatePatternArgs, PatternOutputArgs, PatternsCommand, SetPatternArgs};
+pub use self::ids::pools::{CreatePoolArgs, PoolLeasesArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
+pub use self::links::domains::{
+    AddHostArgs, CheckHostArgs, DomainArgs, DomainsCommand, ListDomainsArgs, RemoveDomainArgs,
+};
+pub use self::links::fields::LinkFields;
+pub use self::links::reading::ReadingArgs;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, RotateKeyArgs, Target};
-pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RecoverArgs, RemoveArgs, StatusArgs, TransferArgs};
 pub use dev::DevArgs;
 pub use doctor::DoctorArgs;
-pub use domains::{AddHostArgs, CheckHostArgs, DomainArgs, DomainsCommand, ListDomainsArgs, RemoveDomainArgs};
 pub use ids::{
     CountersArgs, CreateNamespaceArgs, IdsArgs, ListNamespacesArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs,
     SettingsArgs,
 };
-pub use link_fields::LinkFields;
 pub use links::{
     CreateLinkArgs, ExportArgs, ImportArgs, LinksCommand, ListLinksArgs, OneLinkArgs, ShowLinkArgs, StdioPath,
     UpdateLinkArgs,
 };
 pub use moving::MoveArgs;
-pub use patterns::{CreatePatternArgs, PatternOutputArgs, PatternsCommand, SetPatternArgs};
-pub use pools::{CreatePoolArgs, PoolLeasesArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
-pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
 use stint_config::{EXIT_USAGE, Role, WebUrl};
 

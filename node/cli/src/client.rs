@@ -1,26 +1,16 @@
 //! Commands that talk to a server over HTTP: for links, IDs, API keys, the cluster and the health check.
 //!
-//! They use only the public HTTP API and none of the server's types. (The cluster commands can also ask the allocators
+//! They use only the public HTTP API. (The cluster commands can also ask the allocators
 //! directly.) If a command fails, it prints one line with the cause and, where possible, what to do.
 
 mod atomic_file;
-mod cluster;
-mod counters;
 mod doctor;
-mod domains;
 mod error;
-mod export;
-mod floors;
 mod healthcheck;
 mod http;
 mod ids;
-mod import;
 mod keys;
 mod links;
-mod namespaces;
-mod pattern_list;
-mod patterns;
-mod pools;
 mod record;
 mod table;
 
@@ -31,15 +21,17 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use self::ids::issue::SingleIds;
 use anyhow::Context;
 pub use doctor::{ask_for_diagnosis, print_diagnosis};
 use error::ClientError;
 pub use healthcheck::run_healthcheck;
 use http::ApiClient;
-pub use ids::SingleIds;
 use stint_config::{Secret, WebUrl};
 use stint_model::ports::coordination::Allocator;
 
+use self::ids::{cluster, namespaces, patterns, pools};
+use self::links::{domains, export, import};
 use crate::args::{
     ClusterCommand, DomainsCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PatternsCommand,
     PoolsCommand,
@@ -215,7 +207,7 @@ pub async fn run_patterns(
 /// # Errors
 /// Why the command failed. With its causes, it is a single line.
 pub async fn run_ids(args: &IdsArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
-    finish(ids::run(args, connection, console).await.map_err(namespaces::in_terms_of_commands))
+    finish(ids::issue::run(args, connection, console).await.map_err(namespaces::in_terms_of_commands))
 }
 
 /// Runs `stint pools …`.

@@ -18,14 +18,14 @@ use std::sync::Arc;
 
 use metrics::Counter;
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::short_domain::DomainId;
-use stint_model::domain::statistics::count::{Count, Groups};
-use stint_model::domain::statistics::period::{Period, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::domain::statistics::values::{Kind, SCAN};
-use stint_model::ports::click_store::KnowsDomains;
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_store::KnowsDomains;
+use stint_model::links::short_domain::DomainId;
+use stint_model::links::statistics::count::{Count, Groups};
+use stint_model::links::statistics::period::{Period, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
+use stint_model::links::statistics::values::{Kind, SCAN};
 
 use super::agent::{Agent, AgentKind, Agents};
 use super::collector::{Clicked, Collected, Collector, Profile};

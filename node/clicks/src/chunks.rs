@@ -1,7 +1,7 @@
 //! Divides click counts into chunks that each fit into a short transaction.
 
-use stint_model::domain::statistics::count::Count;
-use stint_model::ports::click_queue::ClickChunk;
+use stint_model::links::ports::click_queue::ClickChunk;
+use stint_model::links::statistics::count::Count;
 
 /// The size limit of a chunk, in bytes of `Count::cost`: at most 227 counts. Only a single count with many UTM
 /// campaigns can exceed it.
@@ -35,10 +35,10 @@ pub(super) fn divide(counts: Vec<Count>) -> Vec<Vec<Count>> {
 #[cfg(test)]
 mod tests {
     use stint_idgen::Key;
-    use stint_model::domain::statistics::period::{Period, Quarter};
-    use stint_model::domain::statistics::subject::Subject;
-    use stint_model::domain::statistics::tally::Tally;
-    use stint_model::domain::statistics::values::Kind;
+    use stint_model::links::statistics::period::{Period, Quarter};
+    use stint_model::links::statistics::subject::Subject;
+    use stint_model::links::statistics::tally::Tally;
+    use stint_model::links::statistics::values::Kind;
 
     use super::*;
 

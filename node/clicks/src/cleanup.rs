@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::statistics::period::Day;
-use stint_model::domain::statistics::retention::{Retention, SETTINGS, StoredRetention};
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::domain::warning::Warning;
-use stint_model::ports::click_store::{ClickStore, Sweep};
+use stint_model::health::warning::Warning;
+use stint_model::links::ports::click_store::{ClickStore, Sweep};
+use stint_model::links::statistics::period::Day;
+use stint_model::links::statistics::retention::{Retention, SETTINGS, StoredRetention};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_tasks::cleanup::Cleanup;
 use tokio::sync::watch;

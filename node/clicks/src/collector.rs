@@ -13,10 +13,10 @@ use std::sync::Arc;
 use metrics::Counter;
 use parking_lot::Mutex;
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::DomainId;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::short_domain::DomainId;
+use stint_model::values::timestamp::UnixMs;
 use thread_local::ThreadLocal;
 use tokio::sync::Notify;
 

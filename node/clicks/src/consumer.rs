@@ -13,10 +13,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use redis::RedisError;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::ClickChunk;
+use stint_model::links::ports::click_queue::ClickChunk;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::values::timestamp::UnixMs;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_telemetry::metrics::ClickMetrics;
 use stint_telemetry::trouble::Outage;

@@ -20,7 +20,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, Counted, TransactionTime};
+use stint_model::links::ports::click_queue::{Backlog, Batch, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::batch::batch_size::BatchSize;

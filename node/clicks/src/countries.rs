@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use maxminddb::{LookupResult, Reader, WithinOptions, path};
 use parking_lot::RwLock;
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 
 /// How often the file is checked for changes.

@@ -3,13 +3,13 @@
 
 use serde::de::DeserializeOwned;
 use stint_idgen::Key;
-use stint_model::domain::statistics::count::Count;
-use stint_model::domain::statistics::period::{Day, Period, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::domain::statistics::values::Values;
-use stint_model::domain::statistics::visitors::Visitors;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::statistics::count::Count;
+use stint_model::links::statistics::period::{Day, Period, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
+use stint_model::links::statistics::values::Values;
+use stint_model::links::statistics::visitors::Visitors;
 
 /// The format version that this node writes. Each count lists the groups that its link belongs to, such as tags and
 /// owner.
@@ -79,9 +79,9 @@ fn count_of_day((key, day, clicks): WireDay) -> Option<Count> {
 
 #[cfg(test)]
 mod tests {
-    use stint_model::domain::access::OwnerId;
-    use stint_model::domain::statistics::count::{Groups, MAX_CLICKS};
-    use stint_model::domain::statistics::values::Kind;
+    use stint_model::access::OwnerId;
+    use stint_model::links::statistics::count::{Groups, MAX_CLICKS};
+    use stint_model::links::statistics::values::Kind;
 
     use super::*;
 

@@ -31,8 +31,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use stint_model::ports::click_queue::ClicksInTransit;
-use stint_model::ports::click_store::{ClickStore, KnowsDomains};
+use stint_model::links::ports::click_queue::ClicksInTransit;
+use stint_model::links::ports::click_store::{ClickStore, KnowsDomains};
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::spawn::Spawn;

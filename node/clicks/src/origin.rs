@@ -1,7 +1,7 @@
 //! Reads where a visitor comes from: the host of `Referer`, the first language of `Accept-Language`, and the UTM
 //! parameters of the short URL and the target.
 
-use stint_model::domain::statistics::values::Kind;
+use stint_model::links::statistics::values::Kind;
 use url::form_urlencoded;
 
 const UTM: [(&str, Kind); 5] = [

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use siphasher::sip::SipHasher24;
-use stint_model::domain::rate::Client;
-use stint_model::domain::statistics::period::Day;
-use stint_model::ports::click_store::{ClickStore, Salt};
+use stint_model::access::rate::Client;
+use stint_model::links::ports::click_store::{ClickStore, Salt};
+use stint_model::links::statistics::period::Day;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_tasks::cleanup::agreed_time;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::metrics::ClickMetrics;
 use stint_telemetry::trouble::Outage;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_model::ports::click_queue::ClicksInTransit;
+use stint_model::links::ports::click_queue::ClicksInTransit;
 use stint_model::ports::store_error::StoreError;
 use tokio::time::{sleep, timeout};
 

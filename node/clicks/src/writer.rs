@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::store_error::StoreError;
 use stint_tasks::batch::batch_size::BatchSize;

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
-use stint_model::domain::redirect::RedirectStatus;
+use stint_model::links::redirect::RedirectStatus;
 
 use super::text;
 use super::value::{ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};

@@ -57,7 +57,7 @@ pub use secret::Secret;
 use serde::{Deserialize, Serialize};
 pub use source::{Disk, Flag, ReadFile, Source};
 pub use sso::SsoConfig;
-use stint_model::domain::statistics::retention::Retention;
+use stint_model::links::statistics::retention::Retention;
 pub use value::{ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};
 
 /// The exit code of all configuration and usage errors (`EX_USAGE` of sysexits).

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use stint_model::domain::target_url::{TargetUrl, TargetUrlError};
+use stint_model::links::target_url::{TargetUrl, TargetUrlError};
 
 use super::text;
 use super::value::BadValue;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_path_to_error::Segment;
-use stint_model::domain::statistics::retention;
+use stint_model::links::statistics::retention;
 use toml::{Table, Value};
 
 use super::environment::Environment;

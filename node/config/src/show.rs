@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use stint_model::domain::statistics::retention;
+use stint_model::links::statistics::retention;
 use toml::{Table, Value};
 
 use super::load::Loaded;

@@ -1,9 +1,9 @@
 //! Section `sso`: single sign-on with OpenID Connect, and the rules for its settings.
 
 use serde::{Deserialize, Serialize};
-use stint_model::domain::admission::GroupRole;
-use stint_model::domain::label::Title;
-use stint_model::domain::person::Role;
+use stint_model::access::admission::GroupRole;
+use stint_model::access::person::Role;
+use stint_model::values::label::Title;
 
 use super::secret::Secret;
 use super::text;

@@ -16,9 +16,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use stint_idgen::allocator::NamespaceName;
 use stint_idgen::{IdRange, Key, Lane, Pool};
-use stint_model::ports::block_store::{BlockStore, POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ids::ports::block_store::{BlockStore, POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ids::ports::id_source::{IdError, KeySource};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::id_source::{IdError, KeySource};
 use stint_model::ports::spawn::Spawn;
 use stint_telemetry::metrics::{IdMetrics, Registry};
 use tokio::sync::watch;
@@ -65,7 +65,7 @@ struct LaneSource {
 
 impl LaneKeys {
     /// Issues link keys from a counter in Redis, whose name contains `deployment`. `store` records how far Redis' lane
-    /// (range of link keys) is used. The lane should already be claimed (`stint_service::fence::claim_block_lane`).
+    /// (range of link keys) is used. The lane should already be claimed (`stint_service::ids::fence::claim_block_lane`).
     /// Otherwise, the first request for a block claims it.
     pub fn redis(server: RedisServer, store: Arc<dyn BlockStore>, deployment: &str, parts: LaneParts) -> Self {
         let metrics = IdMetrics::new(&parts.registry, REDIS_SOURCE);

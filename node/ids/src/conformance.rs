@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ids::ports::id_source::{IdError, KeySource};
 use stint_tasks::lifecycle::Tasks;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval};

@@ -1,7 +1,7 @@
 //! The sources from which a node gets unique numbers: keys for new links, and IDs for clients of the ID service.
 //!
 //! This crate is the node's side of ID generation. The allocators, the Raft group that grants ranges of IDs, are in
-//! `idgen/allocator`. The sources implement the traits in `stint_model::ports::id_source`:
+//! `idgen/allocator`. The sources implement the traits in `stint_model::ids::ports::id_source`:
 //!
 //! - [`raft`]: link keys and the IDs of namespaces, from the allocators. This is the default.
 //! - [`blocks`]: link keys from a counter in Redis ([`redis_blocks`]) or Postgres (`postgres_blocks`).

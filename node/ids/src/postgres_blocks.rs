@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use stint_idgen::{IdRange, Lane};
-use stint_model::ports::block_store::{BlockStore, POSTGRES_SOURCE};
+use stint_model::ids::ports::block_store::{BlockStore, POSTGRES_SOURCE};
 
 use super::supply::{BlockSource, Ended, NoBlock};
 

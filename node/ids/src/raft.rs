@@ -43,11 +43,11 @@ use reports::Reports;
 use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::scramble::ScrambleKey;
 use stint_idgen::{Key, Lane, Pool};
+use stint_model::ids::ports::fence_store::FenceStore;
+use stint_model::ids::ports::id_source::{IdError, IdReadiness, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
 use stint_model::ports::entropy::{Entropy, random_128};
-use stint_model::ports::fence_store::FenceStore;
-use stint_model::ports::id_source::{IdError, IdReadiness, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
 use stint_model::ports::spawn::Spawn;
 use stint_telemetry::metrics::IdMetrics;
 
@@ -100,7 +100,7 @@ pub struct RaftIds {
 
 impl RaftIds {
     /// Gets IDs from `allocator`, and records blocks of link keys in `fence`. Before this, the namespace `links` must
-    /// exist, and the allocators must have been checked against the database for lost data (`stint_service::fence`).
+    /// exist, and the allocators must have been checked against the database for lost data (`stint_service::ids::fence`).
     /// Without `fence`, there are no link keys.
     pub fn start(
         allocator: Arc<dyn Allocator>,

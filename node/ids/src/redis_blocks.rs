@@ -14,7 +14,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use redis::{ErrorKind, RedisError, Script, ServerErrorKind};
 use stint_idgen::{IdRange, Lane};
-use stint_model::ports::block_store::{BlockStore, REDIS_SOURCE};
+use stint_model::ids::ports::block_store::{BlockStore, REDIS_SOURCE};
 use stint_telemetry::metrics::IdMetrics;
 pub use timeline::RedisTimeline;
 

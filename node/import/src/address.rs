@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
-use stint_model::domain::hosts::MAX_HOST_LENGTH;
-use stint_model::domain::short_domain;
+use stint_model::links::hosts::MAX_HOST_LENGTH;
+use stint_model::links::short_domain;
 
 /// Common endings of files. None of them is a top-level domain, as `zip` and `md` are.
 const FILE_TYPES: &str = "html htm shtml xhtml php asp aspx jsp cfm cgi pdf txt xml json csv ics doc docx xls xlsx ppt \

@@ -5,7 +5,7 @@ pub(crate) mod labels;
 use std::fmt;
 use std::str::FromStr;
 
-use stint_model::domain::link_field::LinkField;
+use stint_model::links::link::field::LinkField;
 
 /// What a column contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

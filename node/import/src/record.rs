@@ -5,9 +5,9 @@ use std::ops::{Deref, DerefMut};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::json_object::JsonObject;
+use stint_model::links::target_url::TargetUrl;
+use stint_model::values::json_object::JsonObject;
+use stint_model::values::timestamp::UnixMs;
 
 /// A JSON object that describes a link.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, Serialize)]

@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use stint_model::domain::alias::AliasError;
+use stint_model::links::alias::AliasError;
 
 use crate::field::Field;
 use crate::hint::Message;

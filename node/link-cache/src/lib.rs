@@ -44,14 +44,14 @@ use parking_lot::Mutex;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
-use stint_model::domain::target_url::UrlHash;
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::target_url::UrlHash;
 use stint_model::ports::clock::Clock;
 
 use self::hits::Hits;
-use stint_model::domain::packed_link::{pack, unpack};
+use stint_model::links::link::packed::{pack, unpack};
 
 /// How long a changed link's minimum version is kept: longer than a read of the store may take, or a usable replica may
 /// lag (30 s). [`MemoryLinkCache::confirm`] also doesn't extend the life of links that are stored within this time

@@ -1,10 +1,10 @@
 //! Tests of the cache, with a clock that they control.
 
-use stint_model::domain::link::LinkContent;
-use stint_model::domain::short_domain::Place;
-use stint_model::domain::sparse::Sparse;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::links::link::LinkContent;
+use stint_model::links::redirect::sparse::Sparse;
+use stint_model::links::short_domain::Place;
 use stint_model::ports::clock::ManualClock;
+use stint_model::values::timestamp::UnixMs;
 
 use super::*;
 

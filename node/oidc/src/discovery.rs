@@ -11,8 +11,8 @@ use futures_util::future::{BoxFuture, Shared};
 use openidconnect::core::CoreJsonWebKeySet;
 use parking_lot::Mutex;
 use serde::Deserialize;
+use stint_model::access::ports::identity_provider::ProviderError;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::identity_provider::ProviderError;
 use url::Url;
 
 use super::client::{ANSWERED_WITHIN, ProviderClient};

@@ -24,9 +24,9 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use stint_config::Secret;
-use stint_model::domain::claims::{Claims, GOOGLE};
+use stint_model::access::claims::{Claims, GOOGLE};
+use stint_model::access::ports::identity_provider::{Attempt, IdentityProvider, Proof, ProviderError};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::identity_provider::{Attempt, IdentityProvider, Proof, ProviderError};
 use token::{Expected, IdToken};
 use url::form_urlencoded::Serializer;
 

@@ -12,8 +12,8 @@ use openidconnect::JsonWebKey as _;
 use openidconnect::core::{CoreJsonWebKeySet, CoreJwsSigningAlgorithm};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use stint_model::domain::claims::GOOGLE;
-use stint_model::ports::identity_provider::ProviderError;
+use stint_model::access::claims::GOOGLE;
+use stint_model::access::ports::identity_provider::ProviderError;
 
 /// The accepted signature algorithms, all asymmetric. With `HS256`, whoever knows the client secret could forge tokens.
 const ALGORITHMS: [&str; 9] = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA"];

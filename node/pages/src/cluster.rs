@@ -12,12 +12,12 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use stint_api::diagnosis::{Diagnosis, Verdict};
+use stint_api::format::{sentence, time};
 use stint_api::http::error::Problem;
-use stint_api::http::html::format::{sentence, time};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::values::timestamp::UnixMs;
 
 use self::panels::{Level, Panel, panels};
 

@@ -2,39 +2,10 @@
 //! calls the same use cases as the API, with the same checks. Only copying, live updates and detecting the time zone
 //! need JavaScript.
 
-mod abuse;
-mod account;
-mod bin;
-mod changes;
+mod access;
 mod cluster;
-mod diversion;
-mod domain_choice;
-mod domains;
-mod guesser;
-mod home;
 mod ids;
-mod import;
-mod inactive;
-mod invitation;
-mod keys;
-mod link;
-mod link_form;
 mod links;
-mod login;
-mod names;
-mod other_hosts;
-mod outdated;
-mod people;
-mod pools;
-mod qr;
-mod report;
-mod scripted;
-mod sharing;
-mod sso;
-mod statistics;
-mod tags;
-mod team_statistics;
-mod teams;
 
 use std::sync::Arc;
 
@@ -43,8 +14,13 @@ use axum::response::Redirect;
 use axum::routing::get;
 use axum::{Router, middleware};
 use stint_api::http::state::{Api, IdApi};
-use stint_model::domain::access::{Caller, OwnerId, Scope};
-use stint_model::domain::permit::Whose;
+use stint_model::access::permit::Whose;
+use stint_model::access::{Caller, OwnerId, Scope};
+
+use self::access::{account, invitation, keys, login, people, sso, teams};
+use self::ids::pools;
+use self::links::statistics::{sharing, team as team_statistics};
+use self::links::{abuse, bin, domains, home, import, link, other_hosts, report};
 
 /// The pages of a node with links.
 pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
@@ -56,7 +32,7 @@ pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
         .merge(keys::routes())
         .merge(teams::routes())
         .merge(sso::routes())
-        .merge(links::routes())
+        .merge(links::list::routes())
         .merge(link::routes())
         .merge(bin::routes())
         .merge(import::routes())

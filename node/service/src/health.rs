@@ -1,5 +1,5 @@
 //! The readiness of a node: whether it should get requests, and which components are unavailable. What works for users
-//! is the subject of [`crate::cluster`].
+//! is the subject of [`crate::diagnosis`].
 //!
 //! All answers come from memory. Anybody can request the health at any rate, so a check must not wait for another
 //! server or cause load on it.
@@ -10,8 +10,8 @@ mod tests;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+pub use stint_model::ids::ports::id_source::IdReadiness;
 use stint_model::ports::coordination::Availability;
-pub use stint_model::ports::id_source::IdReadiness;
 
 /// A component of the node that knows whether it works.
 pub trait Component: Send + Sync + Debug + 'static {

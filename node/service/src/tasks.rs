@@ -5,14 +5,14 @@ pub mod changes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::link::LEAST_WEIGHT;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::change_feed::ChangeFeed;
+use stint_model::links::link::LEAST_WEIGHT;
+use stint_model::links::ports::change_feed::ChangeFeed;
+use stint_model::links::ports::link_search::{IndexBatch, Indexed};
+use stint_model::links::ports::link_store::LinkStore;
+use stint_model::links::ports::record_store::RecordStore;
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::link_search::{IndexBatch, Indexed};
-use stint_model::ports::link_store::LinkStore;
-use stint_model::ports::record_store::RecordStore;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_tasks::cleanup::Cleanup;
 use stint_telemetry::failing::TaskMonitor;
@@ -21,9 +21,9 @@ use stint_telemetry::trouble::Outage;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::domains::ManageDomains;
-use crate::keys::ManageKeys;
-use crate::lists::ListLinks;
+use crate::access::keys::ManageKeys;
+use crate::links::lists::ListLinks;
+use crate::links::targets::domains::ManageDomains;
 
 /// How often histogram samples are added to their buckets.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);

@@ -17,7 +17,7 @@ use stint_allocator::server::RpcServer;
 use stint_allocator::transport::{Connections, Tls};
 use stint_api::http::server::{self, bind};
 use stint_config::Config;
-use stint_model::domain::periods::period_at;
+use stint_model::ids::periods::period_at;
 use stint_model::ports::error_chain::Chain;
 use stint_service::health::{Allocators, Health};
 use stint_tasks::lifecycle::Tasks;

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail};
-use stint_api::http::brand::Brand;
-use stint_api::http::html::language::Languages;
+use stint_api::http::site::brand::Brand;
+use stint_api::http::site::language::Languages;
 use stint_config::{Color, PagesConfig};
 
 use crate::app::WrongSetting;

@@ -1,8 +1,8 @@
 //! The startup checks that need no running node. `stint config check` runs them, to report errors before a start.
 
 use stint_config::{Config, ListenAddress, Role};
-use stint_model::domain::certificate::{ServedCertificate, TlsPort};
-use stint_model::domain::warning::Warning;
+use stint_model::health::certificate::{ServedCertificate, TlsPort};
+use stint_model::health::warning::Warning;
 use stint_model::ports::clock::SystemClock;
 use stint_storage::postgres::servers::Servers;
 

@@ -8,7 +8,7 @@ use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, Dial, TcpDialer, Tls, TlsError, TlsFiles};
 use stint_config::ClusterConfig;
-use stint_model::domain::certificate::TlsPort;
+use stint_model::health::certificate::TlsPort;
 
 use super::certificates::explain;
 

@@ -8,11 +8,11 @@ use stint_clicks::Countries;
 use stint_id_sources::raft::RaftIds;
 use stint_id_sources::snowflake::SnowflakeIds;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::database::Database;
-use stint_model::domain::warning::Warning;
+use stint_model::health::database::Database;
+use stint_model::health::warning::Warning;
 use stint_model::ports::coordination::Availability;
 use stint_redis::server::RedisServer;
-use stint_service::cluster::{Contact, KnownServers, Member, MemberState, Overview, ReservedIds};
+use stint_service::diagnosis::{Contact, KnownServers, Member, MemberState, Overview, ReservedIds};
 use stint_telemetry::log;
 use stint_telemetry::metrics::{ClickMetrics, Registry};
 use tokio::sync::watch;
@@ -131,7 +131,7 @@ mod tests {
     use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
     use stint_allocator::transport::Connections;
     use stint_model::ports::clock::ManualClock;
-    use stint_service::cluster::InspectCluster;
+    use stint_service::diagnosis::InspectCluster;
     use stint_service::health::{Check, Health};
 
     use super::*;

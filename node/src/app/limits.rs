@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use stint_api::http::limits::LimitedClients;
 use stint_config::{Config, RateLimit};
-use stint_model::domain::rate::{Policy, Rate};
-use stint_model::ports::rate_limiter::RateLimiter;
+use stint_model::access::ports::rate_limiter::RateLimiter;
+use stint_model::access::rate::{Policy, Rate};
 use stint_redis::cache::redis::prefix_of;
 use stint_redis::limits::{LocalLimiter, SharedLimiter};
 use stint_redis::server::RedisServer;
-use stint_service::limits::{Limit, RateLimits};
+use stint_service::access::limits::{Limit, RateLimits};
 use stint_telemetry::metrics::{LimitMetrics, Registry};
 
 use super::Runtime;

@@ -8,10 +8,10 @@ use anyhow::Context;
 use metrics::Gauge;
 use stint_clicks::Countries;
 use stint_config::Config;
-use stint_model::domain::hosts::HostSet;
-use stint_service::hosts_file::HostsFile;
-use stint_service::own_host::OwnHost;
-use stint_service::targets::{DomainList, DomainLists, ListSource, TargetPolicy};
+use stint_model::links::hosts::HostSet;
+use stint_service::links::targets::hosts_file::HostsFile;
+use stint_service::links::targets::own_host::OwnHost;
+use stint_service::links::targets::{DomainList, DomainLists, ListSource, TargetPolicy};
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::failing::TaskMonitor;
 

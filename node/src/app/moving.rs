@@ -19,11 +19,11 @@ use anyhow::{Context as _, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
 use stint_config::{Config, DatabaseUrl, IdSourceKind};
 use stint_idgen::allocator::{Command, Reply, Setting};
+use stint_model::ids::ports::fence_store::LaneMark;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::{Entropy, random_128};
-use stint_model::ports::fence_store::LaneMark;
-use stint_service::settings::SettingWriter;
+use stint_service::ids::settings::SettingWriter;
 use stint_storage::postgres::{Intake, Record};
 use stint_storage::transfer::{Source, Table};
 

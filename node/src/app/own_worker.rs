@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use stint_id_sources::snowflake::SnowflakeIds;
+use stint_model::ids::ports::id_source::{IdError, SnowflakeError};
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::id_source::{IdError, SnowflakeError};
 use stint_service::health::{Component, Condition};
 
 /// The health check for the node's worker ID. A new node isn't ready until it has leased a worker ID, so that a rollout

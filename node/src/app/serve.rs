@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use stint_api::http;
 use stint_api::http::Routes;
-use stint_api::http::sessions::Sessions;
+use stint_api::http::access::sessions::Sessions;
 use stint_api::http::state::IdApi;
 use stint_cli::args::ServeArgs;
 use stint_config::{Config, IdSourceKind, Role, Secret};
@@ -25,8 +25,8 @@ use stint_id_sources::raft::RaftIds;
 use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::ports::coordination::{Allocator, Availability};
 use stint_model::ports::error_chain::Chain;
-use stint_service::fence::skip_ahead;
 use stint_service::health::{Allocators, Component, Health, IdReadiness};
+use stint_service::ids::fence::skip_ahead;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 

@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
-use stint_api::http::sso::{CALLBACK, Sso};
+use stint_api::http::access::sso::{CALLBACK, Sso};
 use stint_config::SsoConfig;
 use stint_idgen::CodeKey;
-use stint_model::domain::admission::{Admission, SsoPolicy};
+use stint_model::access::admission::{Admission, SsoPolicy};
 use stint_oidc::{OidcProvider, ProviderClient, Registration};
-use stint_service::sso::SingleSignOn;
+use stint_service::access::sso::SingleSignOn;
 
 use super::Runtime;
 

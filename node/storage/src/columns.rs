@@ -1,8 +1,8 @@
 //! Converts the values of columns that are the same in both databases.
 
 use stint_idgen::Key;
-use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 
 /// Converts a stored key.
 pub(super) fn key(key: i64) -> Result<Key, StoreError> {

@@ -23,19 +23,21 @@ pub(super) mod searching;
 pub(super) mod sums;
 
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::disabled::Disabled;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::{Link, LinkContent, VisitLimit};
-use stint_model::domain::short_domain::Place;
-use stint_model::domain::sparse::Sparse;
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::fence_store::FenceStore;
-use stint_model::ports::link_search::LinkSearch;
-use stint_model::ports::link_store::{CreateOutcome, Edit, EditRefusal, Editor, Idempotency, LinkStore, NewLink};
+use stint_model::access::OwnerId;
+use stint_model::ids::ports::fence_store::FenceStore;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::disabled::Disabled;
+use stint_model::links::link::{Link, LinkContent, VisitLimit};
+use stint_model::links::ports::link_search::LinkSearch;
+use stint_model::links::ports::link_store::{
+    CreateOutcome, Edit, EditRefusal, Editor, Idempotency, LinkStore, NewLink,
+};
+use stint_model::links::redirect::sparse::Sparse;
+use stint_model::links::short_domain::Place;
+use stint_model::links::target_url::TargetUrl;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Tags;
+use stint_model::values::timestamp::UnixMs;
 
 use crate::Stores;
 use crate::portable::Statements;

@@ -5,17 +5,17 @@
 
 use std::borrow::Cow;
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::disabled::Disabled;
-use stint_model::domain::label::{Notes, Tags, Title};
-use stint_model::domain::link::{Link, LinkContent, Naming, VisitLimit};
-use stint_model::domain::short_domain::Place;
-use stint_model::domain::sparse::{Fields, Sparse};
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::NewLink;
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::disabled::Disabled;
+use stint_model::links::link::{Link, LinkContent, Naming, VisitLimit};
+use stint_model::links::ports::link_store::NewLink;
+use stint_model::links::redirect::sparse::{Fields, Sparse};
+use stint_model::links::short_domain::Place;
+use stint_model::links::target_url::TargetUrl;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::{Notes, Tags, Title};
+use stint_model::values::timestamp::UnixMs;
 
 use super::columns::{key, moment};
 

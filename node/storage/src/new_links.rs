@@ -6,12 +6,14 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::NameSet;
-use stint_model::domain::target_url::UrlHash;
-use stint_model::ports::link_store::{AliasForm, CreateOutcome, EarlierRequest, Idempotency, NewLink, Parent, Sharing};
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::{
+    AliasForm, CreateOutcome, EarlierRequest, Idempotency, NewLink, Parent, Sharing,
+};
+use stint_model::links::short_domain::NameSet;
+use stint_model::links::target_url::UrlHash;
 use stint_model::ports::store_error::StoreError;
 
 use super::clicks::rows::stored;

@@ -1,6 +1,6 @@
 //! The condition with which both databases select the links of a short domain.
 
-use stint_model::domain::on_domain::OnDomain;
+use stint_model::links::short_domain::on_domain::OnDomain;
 
 /// The threshold between two query plans for listing by tag and domain. If the domain has fewer links, the query scans
 /// the domain's links. Otherwise it scans the tag's links, where it is likely to find matches soon.

@@ -2,8 +2,8 @@
 //! number of rows doesn't limit memory.
 
 use futures_util::{Stream, StreamExt as _};
-use stint_model::domain::link::Link;
-use stint_model::ports::link_search::PAGE_BYTES;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_search::PAGE_BYTES;
 
 /// Reads rows until their links fill [`PAGE_BYTES`]. Each result is a link with extra data, such as its click count.
 pub(super) async fn read_page<R, T>(

@@ -18,15 +18,15 @@ use sqlx::postgres::PgRow;
 use sqlx::query::QueryAs;
 use sqlx::sqlite::SqliteRow;
 use sqlx::{Database, Encode, Type};
-use stint_model::ports::abuse_store::AbuseStore;
-use stint_model::ports::audit_store::AuditStore;
-use stint_model::ports::key_store::KeyStore;
-use stint_model::ports::link_search::LinkSearch;
-use stint_model::ports::link_store::LinkStore;
-use stint_model::ports::people_store::PeopleStore;
-use stint_model::ports::record_store::RecordStore;
-use stint_model::ports::shared_stats::SharedStatsStore;
-use stint_model::ports::short_domain_store::ShortDomainStore;
+use stint_model::access::ports::audit_store::AuditStore;
+use stint_model::access::ports::key_store::KeyStore;
+use stint_model::access::ports::people_store::PeopleStore;
+use stint_model::links::ports::abuse_store::AbuseStore;
+use stint_model::links::ports::link_search::LinkSearch;
+use stint_model::links::ports::link_store::LinkStore;
+use stint_model::links::ports::record_store::RecordStore;
+use stint_model::links::ports::shared_stats::SharedStatsStore;
+use stint_model::links::ports::short_domain_store::ShortDomainStore;
 use stint_model::ports::store_error::StoreError;
 
 /// Everything that a database stores, except clicks.

@@ -33,7 +33,7 @@ use std::sync::Arc;
 use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
-use stint_model::domain::alias::Alias;
+use stint_model::links::alias::Alias;
 use stint_model::ports::spawn::Spawn;
 use stint_model::ports::store_error::StoreError;
 use tokio::sync::RwLock;

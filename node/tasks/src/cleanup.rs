@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 use tokio::time::sleep;
 
 use stint_telemetry::failing::TaskMonitor;

@@ -12,8 +12,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::rate::Client;
+use stint_model::access::OwnerId;
+use stint_model::access::rate::Client;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// A client that has its own limit on a shared resource.

@@ -6,7 +6,7 @@ use std::hash::Hash;
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::values::timestamp::UnixMs;
 use stint_ports::throttle::Throttle;
 use tokio::time::Instant;
 

@@ -21,7 +21,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt, reload};
 
 use stint_config::{LogConfig, LogFilter, LogFormat};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 
 use self::queue::{Queue, QueueWriter};
 use self::quoting::QuotedFields;

@@ -22,7 +22,7 @@ import test_orms
 from project import FIRST_ID, HERE, ROOT, block
 
 # The clients' tests have another module with the name `servers`.
-SPEC = importlib.util.spec_from_file_location("bench_servers", ROOT / ".ci/bench.d/servers.py")
+SPEC = importlib.util.spec_from_file_location("bench_servers", ROOT / "loadtest/bench/servers.py")
 bench_servers = importlib.util.module_from_spec(SPEC)
 SPEC.loader.exec_module(bench_servers)
 

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::health::database::{Cause, WriteBlocker};
 use stint_model::ports::coordination::Condition;
-use stint_service::cluster::{Bound, Finding};
+use stint_service::diagnosis::{Bound, Finding};
 use stint_telemetry::failing::{Failing, FailureKind};
 use utoipa::ToSchema;
 
-use crate::http::html::format::{sentence, span};
+use crate::format::{sentence, span};
 
 /// The section of the runbook for findings that have no alert.
 const DOCTOR: &str = "start-with-stint-doctor";

@@ -1,9 +1,9 @@
 //! What is said about a certificate's problems.
 
-use stint_model::domain::certificate::{AuthoritiesChange, CertificateProblem, TlsPort};
+use stint_model::health::certificate::{AuthoritiesChange, CertificateProblem, TlsPort};
 
 use super::Advice;
-use crate::http::html::format::{span, time};
+use crate::format::{span, time};
 
 pub(super) fn advice(port: TlsPort, problem: &CertificateProblem) -> Advice {
     let (name, runbook) = match port {

@@ -3,10 +3,10 @@
 //! A node checks the primary only twice a second, so the primary may have confirmed commits beyond the last position
 //! that the node knows. That is why no advice calls a promotion lossless.
 
-use stint_model::domain::database::{Database, Replica};
+use stint_model::health::database::{Database, Replica};
 
 use super::{Advice, short_name};
-use crate::http::html::format::number;
+use crate::format::number;
 
 impl Advice {
     /// Completes the advice for a missing primary with what is known of the replicas.

@@ -12,7 +12,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::identity::Identity;
+use stint_model::access::identity::Identity;
 use stint_tasks::shares::Party;
 use tokio::task::futures::TaskLocalFuture;
 

@@ -1,8 +1,12 @@
 //! Reads the parts of a request that handlers need. Each rejection is a problem that says what to change.
 
 mod body;
+pub mod hosts;
 mod json;
 mod on_domain;
+pub(crate) mod streams;
+pub mod time_limits;
+pub(crate) mod visitors;
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -14,22 +18,22 @@ use axum::http::{HeaderMap, HeaderName, header};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::access::{ApiKeyHash, Caller, Scope};
-use stint_model::domain::identity::{Credential, Identity};
-use stint_model::domain::permit::{Permit, Right};
-use stint_model::domain::timestamp::UnixMs;
-use stint_service::author::Author;
-use stint_service::creator::{Creator, Interruption};
-use stint_service::keys::Checked;
-use stint_service::limits::Allowance;
+use stint_model::access::identity::{Credential, Identity};
+use stint_model::access::permit::{Permit, Right};
+use stint_model::access::{ApiKeyHash, Caller, Scope};
+use stint_model::values::timestamp::UnixMs;
+use stint_service::access::author::Author;
+use stint_service::access::keys::Checked;
+use stint_service::access::limits::Allowance;
+use stint_service::links::create::creator::{Creator, Interruption};
 
 pub use self::body::{JsonBody, content_type, read_body, read_json, read_upload, wrong_content_type};
 pub use self::json::{parse_object, parse_posted};
 pub(super) use self::on_domain::OnDomain;
+use super::access::sessions::{Ticket, is_from_own_page};
 use super::context::{self, log_fields};
 use super::error::{Problem, ProblemKind};
 use super::limits::Sender;
-use super::sessions::{Ticket, is_from_own_page};
 use super::state::{Api, IdApi};
 
 const API_KEY: HeaderName = HeaderName::from_static("x-api-key");

@@ -3,14 +3,10 @@
 
 pub mod fields;
 pub mod form;
-pub mod format;
 pub mod held_form;
-pub mod language;
 pub mod layout;
 pub mod message;
 pub mod note;
 pub mod session;
-pub mod texts;
 pub mod token;
 pub mod visitor;
-pub mod zone;

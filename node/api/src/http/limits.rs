@@ -3,15 +3,17 @@
 //! The headers `RateLimit` and `RateLimit-Policy` follow draft-ietf-httpapi-ratelimit-headers. `t` is the time until
 //! one more request is allowed.
 
+pub mod capacity;
+
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use ipnet::IpNet;
-use stint_model::domain::hosts::is_private;
-use stint_model::domain::rate::{Client, Policy, Rate};
-use stint_service::limits::{Allowance, Excess, RateLimits, whole_seconds};
+use stint_model::access::rate::{Client, Policy, Rate};
+use stint_model::links::hosts::is_private;
+use stint_service::access::limits::{Allowance, Excess, RateLimits, whole_seconds};
 use stint_telemetry::metrics::LimitMetrics;
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
@@ -159,8 +161,8 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
+    use stint_model::access::ports::rate_limiter::Taken;
     use stint_model::ports::clock::ManualClock;
-    use stint_model::ports::rate_limiter::Taken;
     use stint_telemetry::metrics::Registry;
 
     use super::*;

@@ -1,5 +1,8 @@
 //! All routes of the public port. Nodes that serve only IDs have no database, so they have only some of the routes.
 
+mod openapi;
+pub(crate) mod shortcut;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,15 +17,14 @@ use tower_http::cors::{AllowHeaders, AllowOrigin, Any, CorsLayer};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use self::openapi::to_json;
+use self::shortcut::Routes;
 use super::error::{Problem, ProblemKind};
 use super::extract::Authenticated;
+use super::ids::routes::{cluster, issue as ids, namespaces, patterns, pools, recovery, workers};
 use super::layers;
-use super::openapi::to_json;
-use super::routes::{
-    audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, patterns, pools, problems,
-    recovery, reports, short_domains, static_files, stats, workers,
-};
-use super::shortcut::Routes;
+use super::links::routes::{compat, domains, follow, manage as links, reports, short_domains, stats};
+use super::routes::{audit, docs, health, keys, problems, static_files};
 use super::state::{Api, IdApi};
 
 /// The documented routes of every node.

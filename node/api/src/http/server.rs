@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 
 use self::connection::Connections;
 pub use self::lost::LostConnections;
-use super::shortcut::Routes;
+use super::router::shortcut::Routes;
 use crate::tls::Handshakes;
 
 /// The pause after a connection could not be accepted. The usual cause is too many open files.

@@ -2,8 +2,8 @@
 //! and namespace patterns such as `tickets.*`.
 
 use stint_idgen::allocator::{NamespaceName, PeriodUnit, Periodic, Refusal, Shape};
-use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::coordination::NamespaceReport;
+use stint_model::values::timestamp::UnixMs;
 
 use super::{Problem, ProblemKind};
 

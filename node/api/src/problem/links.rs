@@ -1,10 +1,10 @@
 //! Turns the errors about existing links into problems.
 
-use stint_model::domain::access::{Caller, Scope};
-use stint_model::domain::history::{Action, Entry};
-use stint_service::create::CreateError;
-use stint_service::creator::Interruption;
-use stint_service::links::{HandOverRefusal, LinkError};
+use stint_model::access::{Caller, Scope};
+use stint_model::links::history::{Action, Entry};
+use stint_service::links::create::CreateError;
+use stint_service::links::create::creator::Interruption;
+use stint_service::links::manage::{HandOverRefusal, LinkError};
 
 use super::{Problem, ProblemKind};
 

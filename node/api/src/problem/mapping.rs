@@ -1,22 +1,22 @@
 //! Turns the errors of the use cases into problems.
 
 use stint_idgen::allocator::{NamespaceSpec, Refusal};
-use stint_model::domain::alias::AliasError;
-use stint_model::domain::identity::ForeignNamespace;
-use stint_model::domain::permit::Denied;
-use stint_model::domain::rate::Policy;
-use stint_model::domain::target_url::TargetUrlError;
+use stint_model::access::identity::ForeignNamespace;
+use stint_model::access::permit::Denied;
+use stint_model::access::rate::Policy;
+use stint_model::ids::ports::id_source::IdError;
+use stint_model::links::alias::AliasError;
+use stint_model::links::target_url::TargetUrlError;
 use stint_model::ports::coordination::{CoordinationError, MemberError};
-use stint_model::ports::id_source::IdError;
 use stint_model::ports::store_error::StoreError;
-use stint_service::create::{CreateError, TargetField};
-use stint_service::decode_ids::DecodeError;
-use stint_service::issue_ids::{GapCause, IssueError, MAX_COUNT_IN_RANGES};
-use stint_service::keys::tokens::TokenError;
-use stint_service::limits::Excess;
-use stint_service::long_reads::ReadError;
-use stint_service::namespaces::{INT53_LIMIT, NamespaceError};
-use stint_service::targets::TargetRefusal;
+use stint_service::access::keys::tokens::TokenError;
+use stint_service::access::limits::Excess;
+use stint_service::ids::decode::DecodeError;
+use stint_service::ids::issue::{GapCause, IssueError, MAX_COUNT_IN_RANGES};
+use stint_service::ids::namespaces::{INT53_LIMIT, NamespaceError};
+use stint_service::links::create::{CreateError, TargetField};
+use stint_service::links::long_reads::ReadError;
+use stint_service::links::targets::TargetRefusal;
 use stint_tasks::batch::BatchError;
 use stint_tasks::shares::Busy;
 

@@ -1,9 +1,9 @@
 //! Turns the errors about people and the API keys of teams into problems.
 
-use stint_model::ports::identity_provider::ProviderError;
-use stint_service::keys::of_teams::TeamKeyError;
-use stint_service::passwords::TooManyTries;
-use stint_service::people::PeopleError;
+use stint_model::access::ports::identity_provider::ProviderError;
+use stint_service::access::keys::of_teams::TeamKeyError;
+use stint_service::access::passwords::TooManyTries;
+use stint_service::access::people::PeopleError;
 
 use super::{Problem, ProblemKind};
 

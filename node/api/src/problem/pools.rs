@@ -1,10 +1,10 @@
 //! The problems of worker leases and their pools.
 
 use stint_idgen::allocator::Refusal;
-use stint_model::domain::identity::ForeignNamespace;
-use stint_model::domain::timestamp::UnixMs;
-use stint_service::pools::PoolError;
-use stint_service::workers::LeaseError;
+use stint_model::access::identity::ForeignNamespace;
+use stint_model::values::timestamp::UnixMs;
+use stint_service::ids::pools::PoolError;
+use stint_service::ids::workers::LeaseError;
 
 use super::{Problem, ProblemKind};
 

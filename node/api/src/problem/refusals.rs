@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::identity::Identity;
+use stint_model::access::identity::Identity;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::trace::TraceContext;
 use stint_telemetry::episodes::{LogDeduplicator, REVIEW_EVERY, Review};

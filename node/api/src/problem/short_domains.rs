@@ -1,7 +1,7 @@
 //! Turns the errors about short domains into problems.
 
-use stint_service::manage_short_domains::PreviewError;
-use stint_service::short_domains::DomainError;
+use stint_service::links::manage_short_domains::PreviewError;
+use stint_service::links::short_domains::DomainError;
 
 use super::{Problem, ProblemKind};
 

@@ -3,7 +3,7 @@
 //! No command reads a counter, or sets one that is in use. A client that computed IDs from a counter's value would
 //! repeat the IDs of other clients.
 
-use stint_service::issue_ids::MAX_COUNT_IN_RANGES;
+use stint_service::ids::issue::MAX_COUNT_IN_RANGES;
 
 use super::answer::{Answer, VERSION};
 

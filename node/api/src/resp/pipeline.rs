@@ -8,9 +8,9 @@ use std::collections::{HashMap, VecDeque};
 
 use futures_util::future::join_all;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::identity::Identity;
-use stint_model::domain::redis_key::namespace_of;
-use stint_service::issue_ids::IssueIds;
+use stint_model::access::identity::Identity;
+use stint_model::ids::redis_key::namespace_of;
+use stint_service::ids::issue::IssueIds;
 
 use super::command::{Command, Form, OnKeys};
 use super::request::{Request, parse};

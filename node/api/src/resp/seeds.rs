@@ -7,9 +7,9 @@
 use std::collections::HashMap;
 
 use stint_idgen::allocator::{NamespaceName, Refusal};
-use stint_model::domain::identity::Identity;
-use stint_model::ports::id_source::IdError;
-use stint_service::issue_ids::{IssueError, IssueIds};
+use stint_model::access::identity::Identity;
+use stint_model::ids::ports::id_source::IdError;
+use stint_service::ids::issue::{IssueError, IssueIds};
 
 /// For how many namespaces a connection remembers a seed. They take about 100 kB.
 pub(super) const MAX_PENDING: usize = 1_000;

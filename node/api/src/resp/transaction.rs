@@ -9,9 +9,9 @@ use std::{iter, mem};
 use futures_util::future::join_all;
 use metrics::Counter;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::identity::Identity;
-use stint_model::domain::redis_key::namespace_of;
-use stint_service::issue_ids::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
+use stint_model::access::identity::Identity;
+use stint_model::ids::redis_key::namespace_of;
+use stint_service::ids::issue::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::answer::Answer;

@@ -1,5 +1,10 @@
 //! Arguments of `stint namespaces …` and `stint ids`.
 
+pub(crate) mod allocator;
+pub(crate) mod cluster;
+pub(crate) mod patterns;
+pub(crate) mod pools;
+
 use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args, Subcommand, value_parser};
 use stint_idgen::allocator::NamespaceName;

@@ -1,5 +1,9 @@
 //! Arguments of `stint links …`.
 
+pub(crate) mod domains;
+pub(crate) mod fields;
+pub(crate) mod reading;
+
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -9,10 +13,10 @@ use clap::{Args, Subcommand};
 use stint_config::Secret;
 use stint_import::Format;
 
+use self::domains::host;
+use self::fields::{CLEARABLE, LinkFields};
+use self::reading::ReadingArgs;
 use super::client::ClientArgs;
-use super::domains::host;
-use super::link_fields::{CLEARABLE, LinkFields};
-use super::reading::ReadingArgs;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use hyper::StatusCode;
-use stint_model::rejection::Rejection;
+use stint_model::values::rejection::Rejection;
 
 use super::table::printable;
 

@@ -271,7 +271,7 @@ impl Answer {
 
     /// Converts a response whose status isn't 2xx to an error.
     fn into_error(self) -> ClientError {
-        if let Ok(problem) = serde_json::from_slice::<stint_model::rejection::Rejection>(&self.body) {
+        if let Ok(problem) = serde_json::from_slice::<stint_model::values::rejection::Rejection>(&self.body) {
             let key_needed = self.anonymous && self.status == StatusCode::UNAUTHORIZED;
             let problem = Box::new(problem);
             return if key_needed { ClientError::KeyNeeded(problem) } else { ClientError::Refused(problem) };

@@ -2,6 +2,9 @@
 
 mod address;
 mod body;
+pub(crate) mod domains;
+pub(crate) mod export;
+pub(crate) mod import;
 
 use serde::Deserialize;
 use serde_json::{Map, json};

@@ -1,7 +1,7 @@
 //! Shows the fields of a JSON object to people.
 
 use serde_json::Value;
-pub(super) use stint_model::json_object::JsonObject as Record;
+pub(super) use stint_model::values::json_object::JsonObject as Record;
 
 use super::table::printable;
 

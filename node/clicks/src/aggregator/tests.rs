@@ -1,12 +1,12 @@
 //! Tests of aggregating visits, and of fairness between owners.
 
 use futures_util::FutureExt as _;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::{Link, LinkContent};
-use stint_model::domain::short_domain::Place;
-use stint_model::domain::sparse::Sparse;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::links::link::{Link, LinkContent};
+use stint_model::links::redirect::sparse::Sparse;
+use stint_model::links::short_domain::Place;
 use stint_model::ports::entropy::OsEntropy;
+use stint_model::values::label::Tags;
+use stint_model::values::timestamp::UnixMs;
 use stint_testbed::countries::file;
 
 use super::*;

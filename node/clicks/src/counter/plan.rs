@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
-use stint_model::domain::access::OwnerId;
-use stint_model::ports::click_queue::Batch;
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_queue::Batch;
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(20);

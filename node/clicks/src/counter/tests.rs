@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::ClickChunk;
+use stint_model::links::ports::click_queue::ClickChunk;
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 use stint_telemetry::metrics::Registry;
 
 use super::*;

@@ -10,10 +10,10 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use sqlx::postgres::{PgPool, PgPoolOptions};
 use stint_idgen::{IdRange, Lane};
-use stint_model::ports::block_store::BlockStore;
+use stint_model::ids::ports::block_store::BlockStore;
+use stint_model::ids::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ids::ports::id_source::KeySource as _;
 use stint_model::ports::clock::SystemClock;
-use stint_model::ports::fence_store::{FenceStore, LaneMark};
-use stint_model::ports::id_source::KeySource as _;
 use stint_model::ports::store_error::StoreError;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
@@ -207,7 +207,7 @@ impl LaneNode {
     pub(crate) fn redis(url: &str, marks: &Arc<PgMarks>, block: u64) -> Self {
         let timelines = watch::Sender::new(Some(1));
         let server = RedisServer::open(&url.parse().unwrap()).unwrap();
-        server.set_deployment(stint_model::domain::deployment::DeploymentId(1));
+        server.set_deployment(stint_model::health::deployment::DeploymentId(1));
         Self::make(block, &timelines, |parts| LaneKeys::redis(server, Arc::clone(marks) as _, "test", parts))
     }
 
@@ -230,7 +230,7 @@ impl LaneNode {
     }
 
     /// Takes the next link key. Returns its index in the source's range of keys.
-    pub(crate) async fn draw(&self) -> Result<u64, stint_model::ports::id_source::IdError> {
+    pub(crate) async fn draw(&self) -> Result<u64, stint_model::ids::ports::id_source::IdError> {
         self.keys.next_key().await.map(|key| Lane::locate(key).expect("a lane has the key").1)
     }
 

@@ -2,7 +2,7 @@
 //! keys. Time is paused.
 
 use futures_util::poll;
-use stint_model::ports::fence_store::FenceStore as _;
+use stint_model::ids::ports::fence_store::FenceStore as _;
 use tokio::sync::Semaphore;
 
 use super::testing::{LaneNode, MemoryMarks, PATIENCE};

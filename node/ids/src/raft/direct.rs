@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Command, NamespaceName, Period, Refusal, Reply};
-use stint_model::domain::periods::Periods;
+use stint_model::ids::periods::Periods;
+use stint_model::ids::ports::id_source::IdError;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::id_source::IdError;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 

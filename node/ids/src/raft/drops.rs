@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::ports::id_source::NamespaceSource as _;
+use stint_model::ids::ports::id_source::NamespaceSource as _;
 use tokio::time::sleep;
 
 use super::holder::Holder;

@@ -3,8 +3,8 @@
 //! No step gets slower with the number of namespaces, and only a name that may be created causes a Raft commit.
 
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Refusal, Reply};
+use stint_model::ids::ports::id_source::IdError;
 use stint_model::ports::coordination::{CoordinationError, NamespaceReport};
-use stint_model::ports::id_source::IdError;
 
 use super::Context;
 

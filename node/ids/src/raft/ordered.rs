@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Refusal, Reply};
+use stint_model::ids::ports::id_source::IdError;
 use stint_model::ports::coordination::CoordinationError;
-use stint_model::ports::id_source::IdError;
 use stint_model::ports::spawn::Spawn;
 use stint_tasks::batch::{Batcher, Pace};
 

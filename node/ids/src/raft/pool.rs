@@ -11,9 +11,9 @@ use metrics::Counter;
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Refusal, Shape};
 use stint_idgen::scramble::Scrambler;
-use stint_model::domain::periods::Periods;
+use stint_model::ids::periods::Periods;
+use stint_model::ids::ports::id_source::{IdError, IdRun};
 use stint_model::ports::coordination::NamespaceReport;
-use stint_model::ports::id_source::{IdError, IdRun};
 
 use super::cached_status::CachedStatus;
 use super::direct::{Counters, DirectIds, MAX_SHARED};

@@ -13,8 +13,8 @@
 //! lower IDs can still be issued. So clients must wait for the seed's answer before they increment.
 
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Refusal};
+use stint_model::ids::ports::id_source::IdError;
 use stint_model::ports::coordination::NamespaceReport;
-use stint_model::ports::id_source::IdError;
 
 use super::RaftIds;
 use super::first_use::Found;

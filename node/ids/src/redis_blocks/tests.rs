@@ -5,8 +5,8 @@ mod timeline;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use stint_model::ports::fence_store::FenceStore as _;
-use stint_model::ports::id_source::IdError;
+use stint_model::ids::ports::fence_store::FenceStore as _;
+use stint_model::ids::ports::id_source::IdError;
 use stint_testbed::eventually;
 use stint_testbed::redis::Redis;
 

@@ -12,8 +12,8 @@ use std::time::Duration;
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::WorkerLease;
 use stint_idgen::snowflake::{EPOCH_MS, Epoch, MAX_PER_MS, SEQUENCE_BITS, Snowflake, decode};
+use stint_model::ids::ports::id_source::SnowflakeError;
 use stint_model::ports::clock::Clock;
-use stint_model::ports::id_source::SnowflakeError;
 use stint_telemetry::metrics::Discard;
 
 use super::generator::{Generator, GeneratorFactory};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use stint_model::domain::link::MAX_RESTORED_CLICKS;
+use stint_model::links::link::MAX_RESTORED_CLICKS;
 
 use crate::address::host_in;
 

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io;
 
-use stint_model::domain::hosts::is_shortener;
+use stint_model::links::hosts::is_shortener;
 
 use super::header::{Header, column_names};
 use super::lines::{Line, LineReader};

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use stint_model::domain::alias::is_well_formed;
+use stint_model::links::alias::is_well_formed;
 
 use super::header::{Header, column_names};
 use super::settings::Settings;

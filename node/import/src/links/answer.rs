@@ -1,8 +1,8 @@
 //! What the server answers to a row's requests.
 
 use serde::Deserialize;
-use stint_model::domain::history::FieldChange;
-use stint_model::rejection::Rejection;
+use stint_model::links::history::FieldChange;
+use stint_model::values::rejection::Rejection;
 
 use crate::record::Record;
 

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use stint_model::domain::target_url::{around_query, takes_campaign};
+use stint_model::links::target_url::{around_query, takes_campaign};
 
 use super::notes::Note;
 use crate::address::decode;

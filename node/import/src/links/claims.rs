@@ -5,8 +5,8 @@ use std::hash::{BuildHasher, Hash, RandomState};
 use std::num::NonZeroU32;
 
 use serde_json::Value;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link_field::{FieldKind, LinkField};
+use stint_model::links::alias::Alias;
+use stint_model::links::link::field::{FieldKind, LinkField};
 
 use super::answer::Answer;
 use super::row::Row;

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
-use stint_model::domain::disabled::Disabled;
-use stint_model::domain::link::MAX_RESTORED_CLICKS;
-use stint_model::domain::spreadsheet::unquote;
+use stint_model::links::link::MAX_RESTORED_CLICKS;
+use stint_model::links::link::disabled::Disabled;
+use stint_model::links::tables::spreadsheet::unquote;
 
 use super::campaign;
 use super::domains::{Group, Placed};

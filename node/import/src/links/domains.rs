@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use stint_model::domain::target_url::TargetUrl;
+use stint_model::links::target_url::TargetUrl;
 
 use crate::address::{decode, host_and_path};
 use crate::plan::columns::Names;

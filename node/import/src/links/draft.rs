@@ -1,10 +1,10 @@
 //! A link while the cells of its row are read.
 
 use serde_json::{Map, Value, json};
-use stint_model::domain::hosts::{is_private, is_shortener};
-use stint_model::domain::saved_cells::SavedCells;
-use stint_model::domain::spreadsheet::unquote;
-use stint_model::domain::target_url::TargetUrl;
+use stint_model::links::hosts::{is_private, is_shortener};
+use stint_model::links::tables::saved_cells::SavedCells;
+use stint_model::links::tables::spreadsheet::unquote;
+use stint_model::links::target_url::TargetUrl;
 
 use super::campaign;
 use super::labels::{fit_notes, fit_tags, fit_title, one_line};

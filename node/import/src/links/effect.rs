@@ -1,7 +1,7 @@
 //! What an update does to one link. The preview page, the dry run and the report all show these effects.
 
 use serde_json::Value;
-use stint_model::domain::history::FieldChange;
+use stint_model::links::history::FieldChange;
 
 use super::answer::{Answer, Change};
 use super::excerpt::{Excerpt, abridged};

@@ -3,12 +3,12 @@
 use std::str::FromStr;
 
 use serde_json::Value;
-use stint_model::domain::alias_length::AliasLength;
-use stint_model::domain::link_field::LinkField;
-use stint_model::domain::redirect::RedirectStatus;
-use stint_model::domain::social::{ImageUrl, SocialDescription, SocialTitle};
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::rejection::Rejection;
+use stint_model::links::alias::length::AliasLength;
+use stint_model::links::link::field::LinkField;
+use stint_model::links::redirect::RedirectStatus;
+use stint_model::links::redirect::social::{ImageUrl, SocialDescription, SocialTitle};
+use stint_model::links::target_url::TargetUrl;
+use stint_model::values::rejection::Rejection;
 
 use super::answer::{Answer, Change};
 use super::claims::Claims;

@@ -1,6 +1,6 @@
 //! Cuts titles, notes and tags to the server's limits, so that no link is refused because of them.
 
-use stint_model::domain::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH, Notes};
+use stint_model::values::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH, Notes};
 
 use super::notes::Note;
 

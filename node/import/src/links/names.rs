@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use stint_model::domain::alias::{Alias, AliasError, compose};
-use stint_model::domain::hosts::is_shortener;
+use stint_model::links::alias::{Alias, AliasError, compose};
+use stint_model::links::hosts::is_shortener;
 
 use super::domains::{Domains, Found, Placed, Source};
 use super::notes::Note;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use stint_model::domain::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
+use stint_model::values::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
 
 use crate::hint::Hint;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::links::target_url::TargetUrl;
+use stint_model::values::timestamp::UnixMs;
 
 use super::chains::Chains;
 use super::domains::Domains;

@@ -8,7 +8,7 @@ use super::row::Row;
 use crate::hint::{Hint, Message};
 use crate::record::Record;
 use crate::refusal::Refusal;
-use stint_model::rejection::Rejection;
+use stint_model::values::rejection::Rejection;
 
 /// The result of a row.
 #[derive(Debug, Clone, PartialEq, Eq)]

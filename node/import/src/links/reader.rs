@@ -4,7 +4,7 @@ use std::fmt;
 use std::io::Read;
 use std::sync::Arc;
 
-use stint_model::domain::target_url::TargetUrl;
+use stint_model::links::target_url::TargetUrl;
 
 use super::claims::Claims;
 use super::convert::Converter;

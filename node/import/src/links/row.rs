@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::values::timestamp::UnixMs;
 
 use super::domains::{Domains, Route};
 use super::notes::Note;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use stint_model::domain::target_url::TargetUrl;
+use stint_model::links::target_url::TargetUrl;
 
 use super::convert::Converter;
 use super::notes::Note;

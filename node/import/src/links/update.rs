@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use serde_json::{Map, Value};
-use stint_model::domain::link_field::{FieldKind, LinkField};
-use stint_model::domain::spreadsheet::unquote;
+use stint_model::links::link::field::{FieldKind, LinkField};
+use stint_model::links::tables::spreadsheet::unquote;
 
 use super::row::Row;
 use crate::field::Field;

@@ -1,7 +1,7 @@
 //! Reads cells as spreadsheets, databases and pandas write them: empty ones, yes and no, whole numbers and lists.
 
 use serde_json::Value;
-use stint_model::domain::redirect::RedirectStatus;
+use stint_model::links::redirect::RedirectStatus;
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::field::is_among;

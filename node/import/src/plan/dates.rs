@@ -4,8 +4,8 @@
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
-use stint_model::domain::time_zone;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::values::time_zone;
+use stint_model::values::timestamp::UnixMs;
 
 use super::cells::{Unclear, is_any};
 

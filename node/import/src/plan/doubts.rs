@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use stint_model::domain::alias::is_well_formed;
-use stint_model::domain::hosts::is_shortener;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::links::alias::is_well_formed;
+use stint_model::links::hosts::is_shortener;
+use stint_model::values::timestamp::UnixMs;
 
 use super::cells::{DELETED, STOPPED, Unclear, WORKING, count, flag, is_any, is_placeholder};
 use super::columns::Names;

@@ -4,8 +4,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use stint_model::domain::alias::is_well_formed;
-use stint_model::domain::hosts::is_shortener;
+use stint_model::links::alias::is_well_formed;
+use stint_model::links::hosts::is_shortener;
 
 use super::cells::is_placeholder;
 use super::columns::Mapping;

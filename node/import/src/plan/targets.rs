@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use stint_model::domain::target_url::{TargetUrl, around_query};
+use stint_model::links::target_url::{TargetUrl, around_query};
 
 use super::cells::is_placeholder;
 use super::columns::Mapping;

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use stint_import::{DateOrder, DecimalMark, Options};
-use stint_model::domain::time_zone;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::values::time_zone;
+use stint_model::values::timestamp::UnixMs;
 
 use super::{assert_has, options, read, read_with, report, stop, workbook};
 

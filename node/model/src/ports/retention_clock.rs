@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::clock::Clock;
-use crate::domain::timestamp::UnixMs;
+use crate::values::timestamp::UnixMs;
 
 /// The clock of the database's primary.
 pub trait DatabaseClock: Send + Sync + std::fmt::Debug + 'static {

@@ -12,7 +12,7 @@ use axum::routing::get;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
-use stint_api::http::manual::Manual;
+use stint_api::http::site::manual::Manual;
 use stint_api::http::state::IdApi;
 
 /// A page of the manual.

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use indexmap::IndexMap;
 use stint_api::diagnosis::{Verdict, headroom, short_name};
-use stint_api::http::html::format::{number, rounded, span, time};
+use stint_api::format::{number, rounded, span, time};
 use stint_idgen::allocator::HolderStatus;
-use stint_model::domain::certificate::{CertificateProblem, ServedCertificate, TlsPort};
-use stint_model::domain::database::Replica;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::health::certificate::{CertificateProblem, ServedCertificate, TlsPort};
+use stint_model::health::database::Replica;
 use stint_model::ports::coordination::Condition;
-use stint_service::cluster::{Contact, Member, MemberState, Overview, ReservedIds};
+use stint_model::values::timestamp::UnixMs;
+use stint_service::diagnosis::{Contact, Member, MemberState, Overview, ReservedIds};
 
 /// How many rows a table shows.
 const LISTED: usize = 10;

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::try_join;
+use stint_api::format::{number, span};
 use stint_api::http::error::Problem;
-use stint_api::http::html::format::{number, span};
 use stint_api::http::state::IdApi;
 use stint_idgen::allocator::{GrantFate, HolderId};
-use stint_model::domain::identity::Identity;
+use stint_model::access::identity::Identity;
 use stint_model::ports::coordination::NamespaceReport;
-use stint_service::cluster::{MemberState, Overview};
-use stint_service::decode_ids::{Block, DecodeError};
+use stint_service::diagnosis::{MemberState, Overview};
+use stint_service::ids::decode::{Block, DecodeError};
 
 use super::visit::unless_silent;
 
@@ -243,7 +243,7 @@ impl Lane {
 mod tests {
     use stint_idgen::IdRange;
     use stint_idgen::allocator::{GrantId, GrantRecord};
-    use stint_model::ports::id_source::IdRun;
+    use stint_model::ids::ports::id_source::IdRun;
 
     use super::*;
 

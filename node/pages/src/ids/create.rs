@@ -5,8 +5,8 @@ use stint_api::http::error::Problem;
 use stint_api::http::extract::namespace_name;
 use stint_api::http::state::IdApi;
 use stint_idgen::allocator::PeriodUnit;
-use stint_model::domain::permit::{Administer, Permit};
-use stint_service::namespaces::{Kind, NamespaceSettings};
+use stint_model::access::permit::{Administer, Permit};
+use stint_service::ids::namespaces::{Kind, NamespaceSettings};
 
 use super::requests::whole_number;
 

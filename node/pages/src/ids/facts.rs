@@ -2,11 +2,11 @@
 //!
 //! The floor is never called "the next ID": nodes and the leader's window still issue IDs below it.
 
-use stint_api::http::html::format::number;
+use stint_api::format::number;
 use stint_idgen::allocator::{NamespaceTotals, Shape};
 use stint_model::ports::coordination::{NamespaceReport, WindowStatus};
-use stint_service::decode_ids::hides_counters;
-use stint_service::namespaces::{INT53_LIMIT, Order, Rest};
+use stint_service::ids::decode::hides_counters;
+use stint_service::ids::namespaces::{INT53_LIMIT, Order, Rest};
 
 use super::kinds;
 

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use stint_api::http::html::format::{number, rounded};
+use stint_api::format::{number, rounded};
 use stint_idgen::allocator::{PatternStatus, PeriodUnit, Periodic, Shape};
-use stint_service::namespaces::{Order, RemainingIds};
+use stint_service::ids::namespaces::{Order, RemainingIds};
 
 /// How many of the namespaces that match one pattern, such as `tickets.*`, the page lists.
 const PER_PATTERN: usize = 10;

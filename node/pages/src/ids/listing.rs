@@ -1,7 +1,7 @@
 //! Chooses the namespaces in the table: an overview, or one page of a search by name.
 
 use serde::Deserialize;
-use stint_service::namespaces::RemainingIds;
+use stint_service::ids::namespaces::RemainingIds;
 
 const PAGE_SIZE: usize = 100;
 

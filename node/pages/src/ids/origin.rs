@@ -1,14 +1,14 @@
 //! Where an ID comes from, in words. They claim no more than the table in `docs/ids/id-audit.md`.
 
-use stint_api::http::html::format::{number, time};
+use stint_api::format::{number, time};
 use stint_idgen::allocator::{GrantFate, GrantRecord};
 use stint_idgen::base62;
 use stint_idgen::snowflake::Snowflake;
-use stint_model::domain::periods::is_dated;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::ids::periods::is_dated;
+use stint_model::ids::ports::id_source::IdRun;
 use stint_model::ports::coordination::NamespaceReport;
-use stint_model::ports::id_source::IdRun;
-use stint_service::decode_ids::{DecodedId, IdState, Trace};
+use stint_model::values::timestamp::UnixMs;
+use stint_service::ids::decode::{DecodedId, IdState, Trace};
 
 const UNKNOWN: &str = "Unknown whether it was issued";
 const NOT_ISSUED: &str = "Nobody has this ID";

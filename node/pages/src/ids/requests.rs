@@ -1,16 +1,16 @@
 //! The forms of the page, and what they do.
 
 use serde::Deserialize;
+use stint_api::format::{number, without_separators};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::namespace_name;
-use stint_api::http::html::format::{number, without_separators};
 use stint_api::http::state::IdApi;
 use stint_idgen::base62;
-use stint_model::domain::identity::Identity;
-use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::id_source::IdRun;
-use stint_service::decode_ids::{DecodeError, Trace};
-use stint_service::namespaces::NamespaceChange;
+use stint_model::access::identity::Identity;
+use stint_model::access::permit::{Administer, Permit};
+use stint_model::ids::ports::id_source::IdRun;
+use stint_service::ids::decode::{DecodeError, Trace};
+use stint_service::ids::namespaces::NamespaceChange;
 
 use super::origin::Origin;
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use stint_api::http::html::format::{rounded, span};
+use stint_api::format::{rounded, span};
 use stint_idgen::allocator::Shape;
-use stint_service::namespaces::{Order, RemainingIds};
+use stint_service::ids::namespaces::{Order, RemainingIds};
 
 use super::kinds;
 

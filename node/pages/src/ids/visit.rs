@@ -3,11 +3,11 @@
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::Response;
+use stint_api::format::sentence;
 use stint_api::http::error::{Problem, ProblemKind};
-use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::page;
 use stint_api::http::state::IdApi;
-use stint_model::domain::permit::{Permit, UseIds};
+use stint_model::access::permit::{Permit, UseIds};
 use stint_model::ports::coordination::CoordinationError;
 
 use super::origin::Origin;

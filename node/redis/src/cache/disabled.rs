@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
-use stint_model::ports::change_feed::FeedPosition;
-use stint_model::ports::shared_cache::SharedCache;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::ports::change_feed::FeedPosition;
+use stint_model::links::ports::shared_cache::SharedCache;
 
 /// A shared cache that is always empty.
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use stint_model::domain::rate::Rate;
-use stint_model::ports::rate_limiter::Taken;
+use stint_model::access::ports::rate_limiter::Taken;
+use stint_model::access::rate::Rate;
 
 /// The parameters of a token bucket. Each action of a client takes one token.
 #[derive(Clone, Copy, Debug)]

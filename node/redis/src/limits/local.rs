@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use quick_cache::sync::Cache;
-use stint_model::domain::rate::{Client, Rate};
+use stint_model::access::ports::rate_limiter::{RateLimiter, Taken};
+use stint_model::access::rate::{Client, Rate};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::rate_limiter::{RateLimiter, Taken};
 
 use super::bucket::{Bucket, Mode};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use redis::{RedisError, Script};
-use stint_model::domain::rate::{Client, Policy, Rate};
+use stint_model::access::ports::rate_limiter::{RateLimiter, Taken};
+use stint_model::access::rate::{Client, Policy, Rate};
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::rate_limiter::{RateLimiter, Taken};
 
 use super::LocalLimiter;
 use super::bucket::Mode;

@@ -5,7 +5,7 @@
 //! get another owner. So a node asks again before it trusts the cache, and before it adds or takes clicks.
 
 use redis::{ErrorKind, RedisError};
-use stint_model::domain::deployment::DeploymentId;
+use stint_model::health::deployment::DeploymentId;
 
 use super::{RedisServer, Refusal};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::RedisError;
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 use tokio::time::Instant;
 

@@ -2,7 +2,7 @@
 //! Stint needs.
 
 use redis::{ErrorKind, RedisError, Value};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 
 use super::RedisServer;

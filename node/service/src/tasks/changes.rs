@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::changes::FollowChanges;
+use crate::links::caches::changes::FollowChanges;
 
 /// How often the change record is polled if no node announces a change. Changes must be visible within a second.
 const READ_EVERY: Duration = Duration::from_millis(500);
@@ -77,7 +77,7 @@ async fn measure(metrics: &CacheMetrics, clock: &dyn Clock, last_read: Duration)
 mod tests {
     use async_trait::async_trait;
     use stint_link_cache::MemoryLinkCache;
-    use stint_model::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
+    use stint_model::links::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
     use stint_model::ports::clock::ManualClock;
     use stint_model::ports::spawn::Spawn as _;
     use stint_model::ports::store_error::StoreError;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::retention_clock::{LastCleanup, RetentionClock};
 use tokio::sync::watch;

@@ -15,9 +15,9 @@ use stint_allocator::group::{Group, GroupOptions, OpenError};
 use stint_allocator::log_store::StoreError;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Stamped, State};
+use stint_model::ids::ports::fence_store::LaneMark;
 use stint_model::ports::coordination::{Allocator as _, NamespaceReport};
-use stint_model::ports::fence_store::LaneMark;
-use stint_service::patterns::PatternReport;
+use stint_service::ids::patterns::PatternReport;
 use tempfile::TempDir;
 
 use super::Move;

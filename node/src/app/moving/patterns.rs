@@ -7,7 +7,7 @@
 use anyhow::{bail, ensure};
 use stint_idgen::allocator::{Command, Creation, PatternAction, PatternStatus, Reply};
 use stint_model::ports::coordination::Allocator;
-use stint_service::patterns::PatternReport;
+use stint_service::ids::patterns::PatternReport;
 
 use super::submit;
 

@@ -12,7 +12,7 @@ use stint_model::ports::coordination::Allocator;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::store_error::StoreError;
 use stint_redis::server::RedisServer;
-use stint_service::fence::{
+use stint_service::ids::fence::{
     FenceError, check_code_key, check_raft_lane, check_workers, claim_block_lane, same_code_key,
 };
 use stint_storage::postgres::PgStore;

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ids::ports::id_source::{IdError, KeySource};
 use stint_model::ports::store_error::StoreError;
 
 /// A source of link keys that is set once the checks have passed.

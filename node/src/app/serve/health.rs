@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use stint_model::domain::database::{self, Replica};
+use stint_model::health::database;
+use stint_model::health::database::Replica;
 use stint_model::ports::clock::Clock;
 use stint_redis::server::{RedisServer, RedisState};
 use stint_service::health::{Allocators, Component, Condition, Health, Optional};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use stint_api::http::html::format::number;
+use stint_api::format::number;
 use stint_cli::client::SingleIds;
 use tokio::time::{Instant, sleep};
 

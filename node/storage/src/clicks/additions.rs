@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::count::{Count, Groups};
-use stint_model::domain::statistics::period::Period;
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
+use stint_model::access::OwnerId;
+use stint_model::links::statistics::count::{Count, Groups};
+use stint_model::links::statistics::period::Period;
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
 
 use super::queue::{SUBTRACTION, counts};
 use super::rows::Tallies;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
 
 /// How many chunk numbers of one process share a row.
 const SPAN: u64 = 64;

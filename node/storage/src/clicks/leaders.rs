@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::leaders::Leaders;
-use stint_model::domain::statistics::subject::Subject;
+use stint_model::access::OwnerId;
+use stint_model::links::statistics::leaders::Leaders;
+use stint_model::links::statistics::subject::Subject;
 
 use super::rows::RowId;
 

@@ -7,12 +7,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::count::Count;
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk};
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_queue::{Backlog, Batch, ClickChunk};
+use stint_model::links::statistics::count::Count;
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
+use stint_model::values::timestamp::UnixMs;
 
 use super::rows::stored;
 

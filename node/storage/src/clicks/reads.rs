@@ -3,10 +3,10 @@
 
 use std::collections::HashMap;
 
-use stint_model::domain::statistics::period::{Day, Window};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::History;
-use stint_model::ports::click_store::{HistoryQuery, QuarterRange};
+use stint_model::links::ports::click_store::{HistoryQuery, QuarterRange};
+use stint_model::links::statistics::period::{Day, Window};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::History;
 
 use super::rows::numbers;
 use super::statements::ClickStatements;

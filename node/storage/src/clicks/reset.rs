@@ -13,10 +13,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use stint_model::domain::short_domain::DomainId;
-use stint_model::domain::statistics::period::{Day, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::ports::click_store::{Reset, ResetProgress};
+use stint_model::links::ports::click_store::{Reset, ResetProgress};
+use stint_model::links::short_domain::DomainId;
+use stint_model::links::statistics::period::{Day, Quarter};
+use stint_model::links::statistics::subject::Subject;
 
 use self::owners::{Owners, Subtraction};
 use super::queue::NOTE_RESET;

@@ -1,7 +1,7 @@
 //! The remembered retention of statistics, in any database.
 
-use stint_model::domain::statistics::period::{Day, Quarter};
-use stint_model::domain::statistics::retention::StoredRetention;
+use stint_model::links::statistics::period::{Day, Quarter};
+use stint_model::links::statistics::retention::StoredRetention;
 
 pub(crate) const REMEMBER: &str =
     "INSERT INTO settings (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value";

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
 
 /// The clicks on each link or group of links in each period, which is the number of a day or a quarter hour.
 pub(crate) type Tallies = BTreeMap<(Subject, i32), Tally>;

@@ -1,8 +1,8 @@
 //! The statements that each database provides for reading clicks and their cached sums.
 
 use async_trait::async_trait;
-use stint_model::domain::statistics::period::{Day, Window};
-use stint_model::ports::click_store::{HistoryQuery, HistoryRow};
+use stint_model::links::ports::click_store::{HistoryQuery, HistoryRow};
+use stint_model::links::statistics::period::{Day, Window};
 use stint_model::ports::store_error::StoreError;
 
 /// Which sums to read: the tag's key, the first day, the last day, and whether to read the counts too.

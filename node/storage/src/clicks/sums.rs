@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 
-use stint_model::domain::statistics::calendar::MAX_DAYS;
-use stint_model::domain::statistics::period::Day;
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::ports::click_store::{DaySum, FirstDays, HistoryBuilder, HistoryQuery, SumsOf};
+use stint_model::links::ports::click_store::{DaySum, FirstDays, HistoryBuilder, HistoryQuery, SumsOf};
+use stint_model::links::statistics::calendar::MAX_DAYS;
+use stint_model::links::statistics::period::Day;
+use stint_model::links::statistics::subject::Subject;
 
 use super::rows::numbers;
 use super::statements::{ClickStatements, SumRow};

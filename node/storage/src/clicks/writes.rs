@@ -6,8 +6,8 @@
 use std::collections::HashMap;
 
 use async_trait::async_trait;
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
 
 use super::additions::ByTable;
 use super::rows::{RowId, Table, Tallies, TallyRow, stored};

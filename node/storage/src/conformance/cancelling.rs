@@ -5,10 +5,10 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::ports::click_store::ClickStore;
-use stint_model::ports::link_store::{Edit, LinkChange, ListQuery};
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_store::ClickStore;
+use stint_model::links::ports::link_store::{Edit, LinkChange, ListQuery};
+use stint_model::links::short_domain::on_domain::OnDomain;
 
 use super::clicks::{count_all, reset};
 use super::queueing::enqueue;

@@ -1,11 +1,11 @@
 //! Changing and deleting links: versions, reuse, and the tombstone that keeps the name of a deleted link taken.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::disabled::Disabled;
-use stint_model::domain::link::{Link, LinkContent, VisitLimit};
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::ports::link_store::EditRefusal::NotApplicable;
-use stint_model::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, Rename, VisitOutcome};
+use stint_model::access::OwnerId;
+use stint_model::links::link::disabled::Disabled;
+use stint_model::links::link::{Link, LinkContent, VisitLimit};
+use stint_model::links::ports::link_store::EditRefusal::NotApplicable;
+use stint_model::links::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, Rename, VisitOutcome};
+use stint_model::links::short_domain::on_domain::OnDomain;
 
 use super::{
     DELETE, Store, alias, at, create, disabled, found, insert, key, limited, made, new, reusable, tags, url,

@@ -1,15 +1,14 @@
 //! Clicks: each chunk is counted once, with everything that is known about its clicks.
 
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::count::Count;
-use stint_model::domain::statistics::period::{Day, Period, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::{History, Tally};
-use stint_model::domain::statistics::values::Kind;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, QuarterRange};
-use stint_model::ports::click_store::{Reset, Sweep};
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, QuarterRange, Reset, Sweep};
+use stint_model::links::statistics::count::Count;
+use stint_model::links::statistics::period::{Day, Period, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::{History, Tally};
+use stint_model::links::statistics::values::Kind;
 
 use super::{at, key};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use stint_model::domain::link::VisitLimit;
-use stint_model::ports::link_store::{Edit, LinkChange, VisitOutcome};
+use stint_model::links::link::VisitLimit;
+use stint_model::links::ports::link_store::{Edit, LinkChange, VisitOutcome};
 
 use super::{DELETE, Store, found, insert, key, limited, new};
 

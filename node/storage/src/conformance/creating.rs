@@ -1,9 +1,9 @@
 //! Creating links: what is stored, and how conflicts are resolved, within a batch and with existing links.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::{Link, MAX_RESTORED_CLICKS};
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use stint_model::access::OwnerId;
+use stint_model::links::link::{Link, MAX_RESTORED_CLICKS};
+use stint_model::links::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use stint_model::links::short_domain::on_domain::OnDomain;
 
 use super::{
     Store, alias, at, create, disabled, found, insert, key, made, new, repeatable, reusable, with_alias,

@@ -1,8 +1,8 @@
 //! Further short domains, and the names on them.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::short_domain::{DomainId, DomainSettings, Logo, NameSet, Place, ShortDomain};
-use stint_model::ports::link_store::{AliasForm, Codes, CreateOutcome, NewLink, Parent, Sharing};
+use stint_model::access::OwnerId;
+use stint_model::links::ports::link_store::{AliasForm, Codes, CreateOutcome, NewLink, Parent, Sharing};
+use stint_model::links::short_domain::{DomainId, DomainSettings, Logo, NameSet, Place, ShortDomain};
 
 use super::{Store, alias, create, insert, key, new, reusable, url, with_alias};
 

@@ -1,13 +1,13 @@
 //! Extreme values: everything that the domain types allow is stored and read back unchanged.
 
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::VisitLimit;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::target_url::MAX_TARGET_LENGTH;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use stint_model::access::OwnerId;
+use stint_model::links::link::VisitLimit;
+use stint_model::links::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use stint_model::links::short_domain::on_domain::OnDomain;
+use stint_model::links::target_url::MAX_TARGET_LENGTH;
+use stint_model::values::label::Tags;
+use stint_model::values::timestamp::UnixMs;
 
 use super::{Store, alias, create, found, insert, key, limited, made, new, reusable, url, with_alias};
 use crate::conformance::Content as _;

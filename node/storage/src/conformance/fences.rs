@@ -2,7 +2,7 @@
 //! issues its keys and how far it is used.
 
 use stint_idgen::Lane;
-use stint_model::ports::fence_store::LaneMark;
+use stint_model::ids::ports::fence_store::LaneMark;
 
 use super::Store;
 

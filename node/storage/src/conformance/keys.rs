@@ -1,8 +1,8 @@
 //! API keys and their owners.
 
-use stint_model::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
-use stint_model::domain::identity::Namespaces;
-use stint_model::ports::key_store::{KeyRecord, Maker, NewKey};
+use stint_model::access::identity::Namespaces;
+use stint_model::access::ports::key_store::{KeyRecord, Maker, NewKey};
+use stint_model::access::{ApiKeyHash, OwnerId, Scope, Scopes};
 
 use super::{Store, at};
 

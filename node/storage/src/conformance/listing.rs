@@ -1,11 +1,11 @@
 //! Lists of links: their order, their pages, and which links each owner sees.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::Link;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::search_text::search_terms;
-use stint_model::domain::short_domain::{DomainId, Place};
-use stint_model::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::link::search_text::search_terms;
+use stint_model::links::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+use stint_model::links::short_domain::on_domain::OnDomain;
+use stint_model::links::short_domain::{DomainId, Place};
 
 use super::searching::index_all;
 use super::{DELETE, Store, at, insert, key, new, tags, with_tags};

@@ -1,9 +1,9 @@
 //! People from single sign-on, and invitations.
 
 use futures_util::future::join_all;
-use stint_model::domain::access::{ApiKeyHash, OwnerId};
-use stint_model::domain::person::{Person, PersonId, Rank, Role, Stamp, Team};
-use stint_model::ports::people_store::{Invitation, Inviter, NewPerson};
+use stint_model::access::person::{Person, PersonId, Rank, Role, Stamp, Team};
+use stint_model::access::ports::people_store::{Invitation, Inviter, NewPerson};
+use stint_model::access::{ApiKeyHash, OwnerId};
 
 use super::{Store, at};
 

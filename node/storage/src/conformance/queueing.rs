@@ -1,16 +1,15 @@
 //! The queue of clicks.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::count::{Count, Groups};
-use stint_model::domain::statistics::period::{Day, Period, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::click_store::ClickStore;
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_store::ClickStore;
+use stint_model::links::statistics::count::{Count, Groups};
+use stint_model::links::statistics::period::{Day, Period, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
 
 use super::at;
-use super::clicks::reset;
-use super::clicks::{count_all, link};
+use super::clicks::{count_all, link, reset};
 
 /// Appends a click on each of these links of an owner. They have the tag `sale`.
 pub(super) async fn enqueue(store: &dyn ClickStore, seq: u16, owner: i64, links: impl IntoIterator<Item = i64>) {

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use serde_json::json;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::bin::KEPT_FOR;
-use stint_model::domain::history::{Action, Actor};
-use stint_model::domain::identity::Identity;
-use stint_model::domain::link::{Link, LinkContent, Naming};
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{
+use stint_model::access::OwnerId;
+use stint_model::access::identity::Identity;
+use stint_model::links::bin::KEPT_FOR;
+use stint_model::links::history::{Action, Actor};
+use stint_model::links::link::{Link, LinkContent, Naming};
+use stint_model::links::ports::link_store::{
     CreateOutcome, Edit, EditRefusal, Editor, Expected, LinkChange, ListQuery, NewLink, Records, Rename,
 };
-use stint_model::ports::record_store::BinQuery;
+use stint_model::links::ports::record_store::BinQuery;
+use stint_model::links::short_domain::on_domain::OnDomain;
+use stint_model::values::timestamp::UnixMs;
 
 use super::searching::{self, index_all};
 use super::{

@@ -1,8 +1,8 @@
 //! Repeated requests with the same `Idempotency-Key` return the link of the first one.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::Link;
-use stint_model::ports::link_store::{CreateOutcome, EarlierRequest, Edit, LinkChange, NewLink};
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::{CreateOutcome, EarlierRequest, Edit, LinkChange, NewLink};
 
 use super::{DELETE, Store, at, create, insert, key, made, new, repeatable, reusable, with_alias};
 

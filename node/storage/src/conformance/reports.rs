@@ -3,16 +3,16 @@
 use std::collections::HashMap;
 
 use jiff::tz::TimeZone;
-use stint_model::domain::statistics::calendar::{Calendar, Interval};
-use stint_model::domain::statistics::count::Count;
-use stint_model::domain::statistics::figures::Figures;
-use stint_model::domain::statistics::period::{Day, Period, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::domain::statistics::values::Kind;
-use stint_model::domain::time_zone;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::click_store::{ClickStore, Depth, HistoryQuery};
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_store::{ClickStore, Depth, HistoryQuery};
+use stint_model::links::statistics::calendar::{Calendar, Interval};
+use stint_model::links::statistics::count::Count;
+use stint_model::links::statistics::figures::Figures;
+use stint_model::links::statistics::period::{Day, Period, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
+use stint_model::links::statistics::values::Kind;
+use stint_model::values::time_zone;
 
 use super::clicks::{add, link};
 
@@ -71,7 +71,7 @@ pub(super) fn morning_or_evening_before(calendar: &Calendar, round: i64) -> Cale
     let last_day = Calendar::new(calendar.end().time_zone(), calendar.last_date(), 1, Interval::Day).unwrap();
     let days = if round % 3 == 0 { &last_day } else { calendar };
     let now = days.end().timestamp().as_millisecond() - (1 + round % 22) * 3_600_000;
-    days.before(stint_model::domain::timestamp::UnixMs::new(now).unwrap()).unwrap()
+    days.before(stint_model::values::timestamp::UnixMs::new(now).unwrap()).unwrap()
 }
 
 pub(crate) async fn a_period_has_the_clicks_that_were_counted_one_by_one(store: &dyn ClickStore) {

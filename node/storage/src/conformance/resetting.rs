@@ -1,13 +1,13 @@
 //! Resets that take several transactions.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::count::{Count, Groups};
-use stint_model::domain::statistics::period::{Day, Period, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::{History, Tally};
-use stint_model::domain::statistics::values::Kind;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::click_store::{ClickStore, HistoryQuery, QuarterRange, Reset, ResetProgress};
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_store::{ClickStore, HistoryQuery, QuarterRange, Reset, ResetProgress};
+use stint_model::links::statistics::count::{Count, Groups};
+use stint_model::links::statistics::period::{Day, Period, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::{History, Tally};
+use stint_model::links::statistics::values::Kind;
 
 use super::clicks::{add, link};
 use super::key;

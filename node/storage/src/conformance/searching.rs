@@ -1,12 +1,12 @@
 //! The search: what is found, in which order, and that no link is missing before or after it is indexed.
 
 use parking_lot::Mutex;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::Link;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::search_text::{Words, search_terms, search_text};
-use stint_model::ports::link_search::{Clues, IndexBatch, PAGE_BYTES, is_full_page};
-use stint_model::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::link::search_text::{Words, search_terms, search_text};
+use stint_model::links::ports::link_search::{Clues, IndexBatch, PAGE_BYTES, is_full_page};
+use stint_model::links::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+use stint_model::links::short_domain::on_domain::OnDomain;
 
 use super::{DELETE, Store, at, insert, key, new, url, with_tags};
 use crate::conformance::Content as _;

@@ -1,18 +1,17 @@
 //! Reports are the same with and without the cached daily sums, whatever happens to the links and their clicks.
 
 use jiff::tz::TimeZone;
-use stint_model::domain::statistics::calendar::{Calendar, Interval};
-use stint_model::domain::statistics::count::Count;
-use stint_model::domain::statistics::figures::Figures;
-use stint_model::domain::statistics::period::{Day, Period};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::domain::statistics::values::Kind;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::click_store::{ClickStore, Depth, HistoryQuery, SumsOf};
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::links::ports::click_store::{ClickStore, Depth, HistoryQuery, SumsOf};
+use stint_model::links::statistics::calendar::{Calendar, Interval};
+use stint_model::links::statistics::count::Count;
+use stint_model::links::statistics::figures::Figures;
+use stint_model::links::statistics::period::{Day, Period};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
+use stint_model::links::statistics::values::Kind;
 
-use super::clicks::{add, link};
-use super::clicks::{reset, sweep};
+use super::clicks::{add, link, reset, sweep};
 use super::reports::{Dice, TODAY, morning_or_evening_before};
 
 const TAG: SumsOf = SumsOf(7);

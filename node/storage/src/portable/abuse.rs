@@ -2,10 +2,10 @@
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-use stint_model::domain::hosts::HostPattern;
-use stint_model::domain::label::Title;
-use stint_model::ports::abuse_store::{AbuseStore, DomainEntry, Report};
+use stint_model::links::hosts::HostPattern;
+use stint_model::links::ports::abuse_store::{AbuseStore, DomainEntry, Report};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Title;
 
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::{key, moment};

@@ -1,7 +1,7 @@
 //! The audit log.
 
 use async_trait::async_trait;
-use stint_model::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
+use stint_model::access::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
 use stint_model::ports::store_error::StoreError;
 
 use super::{Portable, Statements, Value, number, text};

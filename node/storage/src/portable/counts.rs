@@ -1,6 +1,6 @@
 //! Counts the links of an owner, and finds their tags.
 
-use stint_model::domain::access::OwnerId;
+use stint_model::access::OwnerId;
 use stint_model::ports::store_error::StoreError;
 
 use super::{Statements, number};

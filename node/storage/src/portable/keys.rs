@@ -1,13 +1,13 @@
 //! API keys and their owners.
 
 use async_trait::async_trait;
-use stint_model::domain::access::{ApiKeyHash, OwnerId, Scopes};
-use stint_model::domain::identity::Namespaces;
-use stint_model::domain::label::Title;
-use stint_model::domain::person::PersonId;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::key_store::{KeyRecord, KeyStore, Maker, NewKey};
+use stint_model::access::identity::Namespaces;
+use stint_model::access::person::PersonId;
+use stint_model::access::ports::key_store::{KeyRecord, KeyStore, Maker, NewKey};
+use stint_model::access::{ApiKeyHash, OwnerId, Scopes};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Title;
+use stint_model::values::timestamp::UnixMs;
 
 use super::teams::put_team;
 use super::{Portable, Statements, Value, number, text};

@@ -3,14 +3,14 @@
 //! A change that takes several statements takes rights away in the first ones, and gives them in the last ones.
 
 use async_trait::async_trait;
-use stint_model::domain::access::{ApiKeyHash, OwnerId};
-use stint_model::domain::color::DarkColor;
-use stint_model::domain::label::Title;
-use stint_model::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
-use stint_model::domain::short_domain::DomainId;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::people_store::{Holding, Invitation, Inviter, NewPerson, PeopleStore};
+use stint_model::access::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
+use stint_model::access::ports::people_store::{Holding, Invitation, Inviter, NewPerson, PeopleStore};
+use stint_model::access::{ApiKeyHash, OwnerId};
+use stint_model::links::short_domain::DomainId;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::color::DarkColor;
+use stint_model::values::label::Title;
+use stint_model::values::timestamp::UnixMs;
 
 use super::teams::{self, team};
 use super::{Portable, Statements, Value, number, text};

@@ -1,12 +1,12 @@
 //! Statistics that can be seen without signing in.
 
 use async_trait::async_trait;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::person::PersonId;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::key_store::Maker;
-use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
+use stint_model::access::OwnerId;
+use stint_model::access::person::PersonId;
+use stint_model::access::ports::key_store::Maker;
+use stint_model::links::ports::shared_stats::{About, Shareable, SharedStatsStore};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::key;

@@ -1,13 +1,13 @@
 //! Further short domains, and their other hosts. Each host is a row.
 
 use async_trait::async_trait;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::{Alias, OwnWords};
-use stint_model::domain::label::Title;
-use stint_model::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, OtherHost, ShortDomain};
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
+use stint_model::access::OwnerId;
+use stint_model::links::alias::{Alias, OwnWords};
+use stint_model::links::ports::short_domain_store::{Registered, ShortDomainStore};
+use stint_model::links::short_domain::{DomainId, DomainName, DomainSettings, Logo, OtherHost, ShortDomain};
+use stint_model::links::target_url::TargetUrl;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Title;
 
 use super::{Portable, Statements, Value, number, text};
 

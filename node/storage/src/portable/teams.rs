@@ -1,11 +1,11 @@
 //! Creates, renames and removes teams.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::label::Title;
-use stint_model::domain::person::{REMOVED_TEAM, Team};
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::people_store::Holding;
+use stint_model::access::OwnerId;
+use stint_model::access::person::{REMOVED_TEAM, Team};
+use stint_model::access::ports::people_store::Holding;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Title;
+use stint_model::values::timestamp::UnixMs;
 
 use super::{Statements, number, text};
 

@@ -3,10 +3,10 @@
 
 use sqlx::{PgConnection, Postgres};
 use stint_idgen::Key;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::Link;
-use stint_model::ports::link_store::{Edit, EditRefusal, Editor};
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::{Edit, EditRefusal, Editor};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Tags;
 use tokio::time::Instant;
 
 use super::create::{create_pointer, has_lost_race};

@@ -1,7 +1,7 @@
 //! The change record: a table of recently changed links. Every node reads it twice a second, to invalidate its caches.
 
 use async_trait::async_trait;
-use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
+use stint_model::links::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
 use stint_model::ports::store_error::StoreError;
 
 use super::{PgStore, failed};

@@ -15,7 +15,7 @@ mod tests;
 use std::time::Duration;
 
 use sqlx::PgConnection;
-use stint_model::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::links::ports::link_store::{CreateOutcome, NewLink};
 use stint_model::ports::store_error::StoreError;
 use tokio::time::{Instant, sleep};
 

@@ -8,8 +8,8 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgPool;
 use stint_idgen::{IdRange, Lane};
-use stint_model::ports::block_store::BlockStore;
-use stint_model::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ids::ports::block_store::BlockStore;
+use stint_model::ids::ports::fence_store::{FenceStore, LaneMark};
 use stint_model::ports::store_error::StoreError;
 
 use super::PgStore;

@@ -11,8 +11,8 @@ mod checks;
 use futures_util::TryStreamExt as _;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection};
-use stint_model::domain::statistics::retention;
-use stint_model::ports::fence_store::LaneMark;
+use stint_model::ids::ports::fence_store::LaneMark;
+use stint_model::links::statistics::retention;
 
 use super::MigrateError;
 use super::servers::{MOVING, Writable, connect_writable};

@@ -7,16 +7,16 @@ use std::future::Future;
 use async_trait::async_trait;
 use sqlx::postgres::PgPool;
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::{
     CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, ReplicaAnswer, Replicas,
     VisitOutcome,
 };
+use stint_model::links::short_domain::on_domain::OnDomain;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 
 use super::connection::ANSWERED_WITHIN;
 use super::row::{self, owner_id, select_page};

@@ -4,11 +4,11 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::Link;
-use stint_model::ports::link_search::PAGE_BYTES;
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_search::PAGE_BYTES;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Tags;
 
 use crate::link_row::{self, BOOKKEEPING, Cell, Row, StoredTags};
 

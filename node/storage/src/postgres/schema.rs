@@ -10,7 +10,7 @@ mod renamed;
 
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
 use sqlx::{Executor as _, FromRow as _};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 
 pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere};
 pub(super) use self::completeness::{faults, incomplete};

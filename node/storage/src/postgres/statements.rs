@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use sqlx::postgres::PgPool;
 use sqlx::{Executor as _, SqlStr};
-use stint_model::ports::link_store::NEXT_SERVER_AFTER;
+use stint_model::links::ports::link_store::NEXT_SERVER_AFTER;
 use stint_model::ports::store_error::StoreError;
 use tokio::time::{Instant, Timeout, timeout};
 

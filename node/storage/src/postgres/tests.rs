@@ -8,18 +8,16 @@ mod sharding;
 
 use std::time::Duration;
 
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{LinkStore as _, NewLink, VisitOutcome};
+use stint_model::links::ports::link_store::{LinkStore as _, NewLink, VisitOutcome};
+use stint_model::values::timestamp::UnixMs;
 use stint_tasks::lifecycle::Tasks;
 use stint_testbed::postgres::{migrated_database, shared};
 use stint_testbed::tcp_proxy::TcpProxy;
 use tokio::time::Instant;
 
 use super::*;
-use crate::conformance::Content as _;
-use crate::conformance::Store as _;
 use crate::conformance::cancelling::no_transaction_stays_open;
-use crate::conformance::{DELETE, conforms, new, with_everything};
+use crate::conformance::{Content as _, DELETE, Store as _, conforms, new, with_everything};
 
 /// Ends all other connections to the database.
 pub(super) const KILL_OTHERS: &str = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity

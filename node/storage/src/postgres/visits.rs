@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use sqlx::PgPool;
 use stint_idgen::Key;
-use stint_model::ports::link_store::VisitOutcome;
+use stint_model::links::ports::link_store::VisitOutcome;
 use stint_model::ports::store_error::StoreError;
 
 use super::PgStore;

@@ -8,16 +8,16 @@ use std::collections::HashMap;
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-use stint_model::domain::statistics::leaders::Leaders;
-use stint_model::domain::statistics::period::{Day, Quarter, Window};
-use stint_model::domain::statistics::retention::{SETTINGS, StoredRetention};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::History;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{
+use stint_model::links::ports::click_store::{
     ClickStore, ClickTotals, HistoryQuery, Reset, ResetProgress, Salt, SumsOf, Sweep,
 };
+use stint_model::links::statistics::leaders::Leaders;
+use stint_model::links::statistics::period::{Day, Quarter, Window};
+use stint_model::links::statistics::retention::{SETTINGS, StoredRetention};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::History;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 
 use super::{SqliteStore, begin, failed};
 use crate::clicks::reads::{clicks_of_each, first_day, history};

@@ -7,11 +7,11 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sqlx::{Sqlite, SqliteConnection, Transaction};
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
-use stint_model::domain::target_url::UrlHash;
-use stint_model::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::links::target_url::UrlHash;
 use stint_model::ports::store_error::StoreError;
 
 use super::row::{LinkRow, values};

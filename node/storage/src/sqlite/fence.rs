@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use stint_idgen::Lane;
-use stint_model::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ids::ports::fence_store::{FenceStore, LaneMark};
 use stint_model::ports::store_error::StoreError;
 
 use super::SqliteStore;

@@ -6,15 +6,15 @@ use async_trait::async_trait;
 use serde_json::Value;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::Link;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_store::{
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::{
     CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, VisitOutcome,
 };
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Tags;
+use stint_model::values::timestamp::UnixMs;
 
 use super::create::create_pointer;
 use super::row::{LinkRow, values};

@@ -4,12 +4,12 @@
 //! tag. The statements here say which one to go through.
 
 use sqlx::{AssertSqlSafe, SqlitePool};
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::Link;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_search::ClickPosition;
-use stint_model::ports::link_store::ListQuery;
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_search::ClickPosition;
+use stint_model::links::ports::link_store::ListQuery;
+use stint_model::links::short_domain::on_domain::OnDomain;
+use stint_model::values::timestamp::UnixMs;
 
 use super::row::{LinkRow, link};
 use crate::on_domain::{FEW, on_domain, total_on_domain};

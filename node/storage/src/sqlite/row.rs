@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use serde_json::Value;
-use stint_model::domain::label::Tags;
-use stint_model::domain::link::Link;
+use stint_model::links::link::Link;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::label::Tags;
 
 use crate::link_row::{Cell, Cells, Row, StoredTags};
 

@@ -9,16 +9,16 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, Sqlite, SqliteConnection, Transaction};
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::Link;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::search_text::{Words, tag_term};
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::link_search::{
+use stint_model::access::OwnerId;
+use stint_model::links::link::Link;
+use stint_model::links::link::search_text::{Words, tag_term};
+use stint_model::links::ports::link_search::{
     ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf, is_full_page, keep_newest,
 };
-use stint_model::ports::link_store::ListQuery;
+use stint_model::links::ports::link_store::ListQuery;
+use stint_model::links::short_domain::on_domain::OnDomain;
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 use tokio::time::Instant;
 
 use super::lists::{by_clicks, live_links};

@@ -5,24 +5,22 @@ use std::path::PathBuf;
 
 use sqlx::{Column, Row as _, ValueRef as _};
 use stint_idgen::{Key, Lane};
-use stint_model::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
-use stint_model::domain::identity::Namespaces;
-use stint_model::domain::label::Tags;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::fence_store::FenceStore as _;
-use stint_model::ports::key_store::{Maker, NewKey};
-use stint_model::ports::link_store::{
+use stint_model::access::identity::Namespaces;
+use stint_model::access::ports::key_store::{Maker, NewKey};
+use stint_model::access::{ApiKeyHash, OwnerId, Scope, Scopes};
+use stint_model::ids::ports::fence_store::FenceStore as _;
+use stint_model::links::ports::link_store::{
     CreateOutcome, Edit, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
 };
+use stint_model::links::short_domain::on_domain::OnDomain;
+use stint_model::links::target_url::TargetUrl;
+use stint_model::values::label::Tags;
+use stint_model::values::timestamp::UnixMs;
 use tempfile::TempDir;
 
 use super::*;
-use crate::conformance::Content as _;
-use crate::conformance::Store as _;
 use crate::conformance::cancelling::no_transaction_stays_open;
-use crate::conformance::{DELETE, clicks_conform, conforms, new, with_everything};
+use crate::conformance::{Content as _, DELETE, Store as _, clicks_conform, conforms, new, with_everything};
 
 conforms!(crate::sqlite::tests::fresh);
 clicks_conform!(crate::sqlite::tests::fresh);

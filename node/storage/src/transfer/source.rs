@@ -7,9 +7,9 @@ use futures_util::stream::BoxStream;
 use serde_json::json;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteRow, SqliteSynchronous};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, SqliteConnection};
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::statistics::retention;
-use stint_model::domain::target_url::UrlHash;
+use stint_model::access::OwnerId;
+use stint_model::links::statistics::retention;
+use stint_model::links::target_url::UrlHash;
 
 use super::text::Written;
 use super::{COPIED, SETTINGS, Schema, Table, TransferError, is_known_table, own_rows};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use metrics::Gauge;
-use stint_model::domain::database::Cause;
+use stint_model::health::database::Cause;
 
 use super::{Family, Registry};
 

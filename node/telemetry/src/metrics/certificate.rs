@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use metrics::Counter;
 use parking_lot::Mutex;
-use stint_model::domain::certificate::{ServedCertificate, TlsPort};
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::health::certificate::{ServedCertificate, TlsPort};
+use stint_model::values::timestamp::UnixMs;
 
 use super::Registry;
 

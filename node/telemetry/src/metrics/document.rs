@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use stint_idgen::Lane;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::certificate::{ServedCertificate, TlsPort};
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::health::certificate::{ServedCertificate, TlsPort};
+use stint_model::values::timestamp::UnixMs;
 
 use super::{
     AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics,

@@ -1,7 +1,7 @@
 """django-oauth-toolkit as a provider of OpenID Connect on loopback: provider.py PORT REDIRECT_URI SECRET DIR
 
 The toolkit does the protocol: it checks the client, the redirect URI and PKCE, accepts each code once, and signs tokens.
-This file adds a sign-in page without passwords, and `POST /plan`, which node/testbed/src/oidc.rs describes.
+This file adds a sign-in page without passwords, and `POST /plan`, which node/testing/testbed/src/oidc.rs describes.
 """
 
 import collections

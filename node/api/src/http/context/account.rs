@@ -123,8 +123,8 @@ mod tests {
     use std::time::Duration;
 
     use http_body_util::BodyExt as _;
-    use stint_model::domain::access::OwnerId;
-    use stint_model::domain::identity::Identity;
+    use stint_model::access::OwnerId;
+    use stint_model::access::identity::Identity;
     use stint_tasks::shares::Sizes;
 
     use super::*;

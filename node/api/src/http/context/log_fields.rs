@@ -6,7 +6,7 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::identity::Identity;
+use stint_model::access::identity::Identity;
 
 use super::CONTEXT;
 use crate::problem::Key;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use stint_model::domain::permit::Administer;
-use stint_model::domain::short_domain::NameSet;
-use stint_service::links::LinkError;
-use stint_service::short_domains::DomainError;
+use stint_model::access::permit::Administer;
+use stint_model::links::short_domain::NameSet;
+use stint_service::links::manage::LinkError;
+use stint_service::links::short_domains::DomainError;
 use url::form_urlencoded;
 use utoipa::IntoParams;
 

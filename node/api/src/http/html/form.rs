@@ -14,8 +14,8 @@ use super::fields::{LARGEST_FORM, parse_fields, read_fields};
 use super::held_form::hold;
 use super::session::{Session, sign_in_first};
 use super::token::Token;
+use crate::http::access::sessions::is_from_own_page;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::sessions::is_from_own_page;
 use crate::http::state::IdApi;
 
 /// The paths of forms that do the same in every team.

@@ -9,14 +9,14 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::http::uri::PathAndQuery;
 use axum::response::Response;
-use stint_model::domain::label::Title;
+use stint_model::values::label::Title;
 use url::form_urlencoded;
 
 use super::fields::is_multipart;
 use super::layout::{Layout, Section, page};
 use super::session::Session;
 use super::token::Token;
-use crate::http::sessions::is_from_own_page;
+use crate::http::access::sessions::is_from_own_page;
 use crate::http::state::IdApi;
 
 /// More fields than any form has. The limit prevents amplification, because each field is echoed with HTML around it.

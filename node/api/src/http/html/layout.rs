@@ -5,16 +5,16 @@ use std::sync::Arc;
 use askama::Template;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use stint_model::domain::access::{Scope, Scopes};
-use stint_model::domain::permit::ManageTeam;
-use stint_model::domain::person::Team;
+use stint_model::access::permit::ManageTeam;
+use stint_model::access::person::Team;
+use stint_model::access::{Scope, Scopes};
 
-use super::language::english;
 use super::session::Session;
-use super::texts::Texts;
 use super::token::Token;
-use crate::http::brand::Brand;
 use crate::http::error::{Problem, ProblemKind};
+use crate::http::site::brand::Brand;
+use crate::http::site::language::english;
+use crate::http::site::texts::Texts;
 use crate::http::state::IdApi;
 
 /// Pages load only files of this server, run no scripts in their text, and can't be framed. Their addresses aren't

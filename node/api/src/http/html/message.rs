@@ -4,20 +4,20 @@ use askama::Template;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
-use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::ShortDomain;
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::links::link::Link;
+use stint_model::links::short_domain::ShortDomain;
+use stint_model::links::target_url::TargetUrl;
+use stint_model::values::timestamp::UnixMs;
 use url::form_urlencoded;
 
-use super::format::{day, sentence, time, without_scheme};
 use super::layout::{Layout, Section, page};
 use super::session::Session;
-use super::texts::{Sentence, Texts};
 use super::visitor::Visitor;
+use crate::format::{day, sentence, time, without_scheme};
 use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::visitors::SCAN_MARKER;
+use crate::http::site::texts::{Sentence, Texts};
 use crate::http::state::IdApi;
-use crate::http::visitors::SCAN_MARKER;
 use crate::problem::PageData;
 
 /// The longest address that a page repeats, in characters.

@@ -11,10 +11,10 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::{Deserialize, Serialize};
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::values::timestamp::UnixMs;
 
 use super::session::Session;
-use crate::http::sessions::{cookies, to_bytes};
+use crate::http::access::sessions::{cookies, to_bytes};
 use crate::http::state::IdApi;
 
 const COOKIE: &str = "stint_note";

@@ -7,16 +7,16 @@ use axum::extract::{FromRequestParts, OptionalFromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::uri::PathAndQuery;
 use axum::response::{IntoResponse, Redirect, Response};
-use stint_model::domain::identity::{Credential, Identity};
-use stint_model::domain::permit::{Permit, Right};
-use stint_model::domain::person::Person;
-use stint_model::domain::timestamp::UnixMs;
-use stint_service::keys::Checked;
+use stint_model::access::identity::{Credential, Identity};
+use stint_model::access::permit::{Permit, Right};
+use stint_model::access::person::Person;
+use stint_model::values::timestamp::UnixMs;
+use stint_service::access::keys::Checked;
 use url::form_urlencoded::byte_serialize;
 
+use crate::http::access::sessions::Ticket;
 use crate::http::error::Problem;
 use crate::http::extract::find_session;
-use crate::http::sessions::Ticket;
 use crate::http::state::IdApi;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.

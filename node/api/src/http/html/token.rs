@@ -6,9 +6,9 @@
 use std::fmt;
 
 use serde::Deserialize;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::label::Title;
-use stint_model::domain::person::Team;
+use stint_model::access::OwnerId;
+use stint_model::access::person::Team;
+use stint_model::values::label::Title;
 use subtle::ConstantTimeEq;
 
 use super::fields::parse_fields;

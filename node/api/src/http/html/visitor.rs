@@ -5,11 +5,11 @@ use std::sync::Arc;
 use askama::Template;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
-use stint_model::domain::short_domain::ShortDomain;
+use stint_model::links::short_domain::ShortDomain;
 
-use super::language::english;
 use super::layout::{Layout, Section, page};
-use super::texts::Texts;
+use crate::http::site::language::english;
+use crate::http::site::texts::Texts;
 use crate::http::state::IdApi;
 
 #[derive(Clone)]

@@ -16,7 +16,7 @@ use tokio::task::futures::TaskLocalFuture;
 use super::{BULK, Exchange, FOLLOW};
 use crate::http::context::log_fields::Unconfirmed;
 use crate::http::context::{self, Closed, RequestContext};
-use crate::http::time_limits::takes_long;
+use crate::http::extract::time_limits::takes_long;
 use crate::problem::{Key, Problem, ProblemKind, Refused, SLOW, Wait, WaitEnd};
 
 /// A handler that is running. hyper drops it if the caller closes the connection.

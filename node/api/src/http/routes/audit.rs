@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
-use stint_model::ports::audit_store::{AuditEntry, AuditEvent};
+use stint_model::access::ports::audit_store::{AuditEntry, AuditEvent};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, ServerProblems};

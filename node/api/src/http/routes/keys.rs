@@ -9,12 +9,12 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
-use stint_model::domain::access::{ApiKey, Scope, Scopes};
-use stint_model::domain::identity::Namespaces;
-use stint_model::domain::label::Title;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::key_store::KeyRecord;
-use stint_service::keys::{KeySettings, NewEnd, RotateError};
+use stint_model::access::identity::Namespaces;
+use stint_model::access::ports::key_store::KeyRecord;
+use stint_model::access::{ApiKey, Scope, Scopes};
+use stint_model::values::label::Title;
+use stint_model::values::timestamp::UnixMs;
+use stint_service::access::keys::{KeySettings, NewEnd, RotateError};
 use utoipa::openapi::schema::{AnyOfBuilder, KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 use utoipa::{IntoParams, ToSchema};
 

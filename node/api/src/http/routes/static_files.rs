@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::hosts;
+use crate::http::extract::hosts;
 use crate::http::state::IdApi;
 
 /// Serves a static file. Browsers may cache it for a year if `?v=` has the current version.

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use super::changes::{Change, must_finish};
 use super::own_wakes::OwnWakes;
 use super::{LostConnections, ServerLimits, https};
-use crate::http::shortcut::Routes;
+use crate::http::router::shortcut::Routes;
 use crate::tls::Handshakes;
 
 /// The grace period at shutdown in which an idle connection may still begin a request, because a client may just have

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use stint_model::domain::access::ApiKeyHash;
-use stint_model::domain::identity::Credential;
+use stint_model::access::ApiKeyHash;
+use stint_model::access::identity::Credential;
 use stint_telemetry::episodes::milliseconds;
 use stint_telemetry::metrics::Port;
 

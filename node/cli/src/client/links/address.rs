@@ -5,8 +5,8 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use stint_import::host_in;
 use url::Url;
 
+use super::domains::{encode, is_registered, list};
 use crate::client::Connection;
-use crate::client::domains::{encode, is_registered, list};
 use crate::client::http::ApiClient;
 
 /// The path and the query for a link on the `chosen` domain, or on the host of its short URL.

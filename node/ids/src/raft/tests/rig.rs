@@ -12,14 +12,14 @@ use stint_idgen::allocator::{
     Command, HolderId, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, Refusal, Reply, Stamped, State,
 };
 use stint_idgen::{Key, Lane};
+use stint_model::ids::ports::fence_store::{FenceStore, LaneMark};
+use stint_model::ids::ports::id_source::{IdError, KeySource as _};
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::coordination::{
     Activity, Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceReport,
     NamespaceStatus,
 };
 use stint_model::ports::entropy::Entropy;
-use stint_model::ports::fence_store::{FenceStore, LaneMark};
-use stint_model::ports::id_source::{IdError, KeySource as _};
 use stint_model::ports::store_error::StoreError;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::{IdMetrics, Registry};

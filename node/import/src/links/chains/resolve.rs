@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use serde_json::Value;
-use stint_model::domain::link::max_former_codes;
-use stint_model::domain::link_field::{FieldKind, LinkField};
-use stint_model::domain::target_url::around_query;
+use stint_model::links::link::field::{FieldKind, LinkField};
+use stint_model::links::link::max_former_codes;
+use stint_model::links::target_url::around_query;
 
 use super::search::{Budget, Pointer, Search};
 use super::{Chains, Link, Verdict};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use stint_model::domain::hosts::MAX_HOST_LENGTH;
-use stint_model::domain::target_url::{TargetUrl, around_query};
+use stint_model::links::hosts::MAX_HOST_LENGTH;
+use stint_model::links::target_url::{TargetUrl, around_query};
 
 use super::Link;
 use crate::address::decode;

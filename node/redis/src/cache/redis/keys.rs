@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use stint_idgen::Key;
-use stint_model::domain::alias::Alias;
+use stint_model::links::alias::Alias;
 
 use crate::server::KeySpace;
 

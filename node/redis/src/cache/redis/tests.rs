@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use std::time::Duration;
 use stint_link_cache::MemoryLinkCache;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::link::LinkContent;
-use stint_model::domain::short_domain::Place;
-use stint_model::domain::sparse::Sparse;
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::access::OwnerId;
+use stint_model::links::link::LinkContent;
+use stint_model::links::redirect::sparse::Sparse;
+use stint_model::links::short_domain::Place;
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::spawn::Spawn as _;
+use stint_model::values::timestamp::UnixMs;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 use stint_testbed::redis::Redis;
@@ -43,7 +43,7 @@ impl Node {
         // Redis must not seem unreachable on a busy machine.
         let timeouts = Timeouts { connect: TIMEOUT, response: TIMEOUT, redirect: TIMEOUT };
         let server = RedisServer::open_with(&redis.url().parse().unwrap(), timeouts).unwrap();
-        server.set_deployment(stint_model::domain::deployment::DeploymentId(1));
+        server.set_deployment(stint_model::health::deployment::DeploymentId(1));
         let kept = server.clone();
         tasks.start_endless("redis", async move { kept.keep_connected().await });
         let clock = Arc::<ManualClock>::default();

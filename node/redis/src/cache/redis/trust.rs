@@ -24,7 +24,7 @@
 //! whether nothing had ever changed or all changes had been deleted.
 
 use parking_lot::RwLock;
-use stint_model::ports::change_feed::FeedPosition;
+use stint_model::links::ports::change_feed::FeedPosition;
 
 use super::keys::Layout;
 use super::value::Stamp;

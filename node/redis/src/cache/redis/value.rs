@@ -7,9 +7,9 @@
 
 use sha2::{Digest, Sha256};
 use stint_idgen::Key;
-use stint_model::domain::link::Link;
-use stint_model::domain::packed_link::{pack, unpack};
-use stint_model::ports::change_feed::FeedPosition;
+use stint_model::links::link::Link;
+use stint_model::links::link::packed::{pack, unpack};
+use stint_model::links::ports::change_feed::FeedPosition;
 
 /// The first byte of a value. A new format gets another number, because one Redis may contain both while nodes are
 /// upgraded.
@@ -101,11 +101,11 @@ fn checksum_of(name: &[u8], content: &[u8]) -> [u8; CHECKSUM] {
 
 #[cfg(test)]
 mod tests {
-    use stint_model::domain::access::OwnerId;
-    use stint_model::domain::link::LinkContent;
-    use stint_model::domain::short_domain::Place;
-    use stint_model::domain::sparse::Sparse;
-    use stint_model::domain::timestamp::UnixMs;
+    use stint_model::access::OwnerId;
+    use stint_model::links::link::LinkContent;
+    use stint_model::links::redirect::sparse::Sparse;
+    use stint_model::links::short_domain::Place;
+    use stint_model::values::timestamp::UnixMs;
 
     use super::*;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use redis::RedisError;
 use stint_idgen::Key;
-use stint_model::domain::link::Link;
-use stint_model::ports::change_feed::FeedPosition;
+use stint_model::links::link::Link;
+use stint_model::links::ports::change_feed::FeedPosition;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::rate::{Client, Policy, Rate};
+use stint_model::access::ports::rate_limiter::{RateLimiter, Taken};
+use stint_model::access::rate::{Client, Policy, Rate};
 use stint_model::ports::clock::{ManualClock, SystemClock};
-use stint_model::ports::rate_limiter::{RateLimiter, Taken};
 use stint_testbed::redis::Redis;
 use tokio::time::Instant;
 
@@ -32,7 +32,7 @@ fn shared(redis: &Redis, policy: Policy, rate: Rate) -> SharedLimiter {
     let long = Duration::from_secs(3);
     let timeouts = Timeouts { connect: long, response: long, redirect: long };
     let server = RedisServer::open_with(&redis.url().parse().unwrap(), timeouts).unwrap();
-    server.set_deployment(stint_model::domain::deployment::DeploymentId(1));
+    server.set_deployment(stint_model::health::deployment::DeploymentId(1));
     SharedLimiter::new(server, "test:", policy, rate, local(rate))
 }
 

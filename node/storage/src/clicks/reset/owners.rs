@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::short_domain::DomainId;
-use stint_model::domain::statistics::period::{Day, Quarter};
-use stint_model::domain::statistics::subject::Subject;
-use stint_model::domain::statistics::tally::Tally;
+use stint_model::access::OwnerId;
+use stint_model::links::short_domain::DomainId;
+use stint_model::links::statistics::period::{Day, Quarter};
+use stint_model::links::statistics::subject::Subject;
+use stint_model::links::statistics::tally::Tally;
 
 use crate::clicks::rows::Table;
 

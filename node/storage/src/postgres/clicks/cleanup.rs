@@ -1,7 +1,7 @@
 //! The statements that delete old clicks. Each takes a cut-off, a limit of rows, and the position at which its last batch
 //! ended. It returns the number of rows, and its new position.
 
-use stint_model::ports::click_store::Sweep;
+use stint_model::links::ports::click_store::Sweep;
 use stint_model::ports::store_error::StoreError;
 
 use super::PgClickStore;

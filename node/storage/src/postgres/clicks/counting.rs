@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{Counted, TransactionTime};
+use stint_model::links::ports::click_queue::{Counted, TransactionTime};
 use stint_model::ports::store_error::StoreError;
 use tokio::time::Instant;
 

@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use sqlx::{FromRow, PgConnection};
-use stint_model::domain::statistics::period::{Day, Window};
-use stint_model::ports::click_store::HistoryQuery;
+use stint_model::links::ports::click_store::HistoryQuery;
+use stint_model::links::statistics::period::{Day, Window};
 
 use crate::clicks::rows::numbers;
 use crate::clicks::statements::{ClickStatements, Rows, SumRows, Wanted};

@@ -4,24 +4,22 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use sqlx::{Connection as _, PgConnection};
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::statistics::count::Count;
-use stint_model::domain::statistics::period::Period;
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue as _};
-use stint_model::ports::click_store::HistoryRow;
-use stint_model::ports::link_search::{ClickPosition, LinkSearch as _};
-use stint_model::ports::link_store::LinkStore as _;
+use stint_model::access::OwnerId;
+use stint_model::links::ports::click_queue::{ChunkId, ClickChunk, ClickQueue as _};
+use stint_model::links::ports::click_store::HistoryRow;
+use stint_model::links::ports::link_search::{ClickPosition, LinkSearch as _};
+use stint_model::links::ports::link_store::LinkStore as _;
+use stint_model::links::short_domain::on_domain::OnDomain;
+use stint_model::links::statistics::count::Count;
+use stint_model::links::statistics::period::Period;
+use stint_model::links::statistics::tally::Tally;
 use stint_tasks::lifecycle::Tasks;
 use stint_testbed::postgres::fresh_database;
 
 use super::*;
 use crate::clicks::statements::ClickStatements as _;
-use crate::conformance::DELETE;
-use crate::conformance::Store as _;
 use crate::conformance::clicks::{add, link};
-use crate::conformance::clicks_conform;
+use crate::conformance::{DELETE, Store as _, clicks_conform};
 use crate::postgres::PgStore;
 use crate::postgres::tests::{KILL_OTHERS, key, plain};
 

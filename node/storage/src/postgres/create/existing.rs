@@ -1,10 +1,10 @@
 //! Reads everything that a batch of new links may conflict with.
 
 use sqlx::PgConnection;
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::alias::Alias;
-use stint_model::domain::link::Link;
-use stint_model::ports::link_store::NewLink;
+use stint_model::access::OwnerId;
+use stint_model::links::alias::Alias;
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_store::NewLink;
 use stint_model::ports::store_error::StoreError;
 
 use super::Earlier;

@@ -2,7 +2,7 @@
 //! their targets can conflict, and the statement looks these up itself.
 
 use sqlx::PgConnection;
-use stint_model::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::links::ports::link_store::{CreateOutcome, NewLink};
 
 use super::insert::{arrays_and_values, bind_columns};
 use crate::new_links::{Existing, names_to_find, starting_clicks};

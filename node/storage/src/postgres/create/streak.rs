@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use stint_model::ports::link_store::{CreateOutcome, NewLink};
+use stint_model::links::ports::link_store::{CreateOutcome, NewLink};
 
 use super::plain::is_plain;
 use crate::new_links::{Existing, Inserts, keys_to_find, names_to_find};

@@ -5,13 +5,11 @@ mod in_doubt;
 use std::collections::HashMap;
 
 use futures_util::future::join_all;
-use stint_model::domain::access::OwnerId;
-use stint_model::ports::link_store::{Idempotency, LinkStore as _, Parent};
+use stint_model::access::OwnerId;
+use stint_model::links::ports::link_store::{Idempotency, LinkStore as _, Parent};
 
 use super::*;
-use crate::conformance::Content as _;
-use crate::conformance::DELETE;
-use crate::conformance::Store as _;
+use crate::conformance::{Content as _, DELETE, Store as _};
 use crate::new_links::Existing;
 use crate::postgres::tests::{
     KILL_OTHERS, database, executed, fresh, key, logging_database, named, number, open, open_single, plain, run,

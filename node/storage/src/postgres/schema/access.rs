@@ -4,7 +4,7 @@
 
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection, Row as _};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 
 use crate::migrations;
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use sqlx::{FromRow as _, PgConnection};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 
 use super::newest_known;
 use super::renamed::{Definition, Index, indexes_of};

@@ -4,8 +4,8 @@
 //! in one transaction, so a link is always in the queue or in the index.
 
 use sqlx::PgConnection;
-use stint_model::domain::link::Link;
-use stint_model::ports::link_search::{IndexBatch, Indexed, TextOf};
+use stint_model::links::link::Link;
+use stint_model::links::ports::link_search::{IndexBatch, Indexed, TextOf};
 
 use crate::letters::to_letters;
 use crate::postgres::row::{self, LinkRow, Statement, owner_id, select_links};

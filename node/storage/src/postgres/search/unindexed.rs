@@ -4,7 +4,7 @@
 
 use sqlx::postgres::PgPool;
 use stint_idgen::Key;
-use stint_model::ports::link_search::{Clues, EachLink};
+use stint_model::links::ports::link_search::{Clues, EachLink};
 
 use super::index::WAITING;
 use crate::link_row::{self, Cell};

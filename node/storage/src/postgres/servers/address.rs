@@ -2,7 +2,7 @@
 
 use sqlx::ConnectOptions as _;
 use sqlx::postgres::PgConnectOptions;
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use url::Url;
 
 use super::parameters::{Parameters, Tls};

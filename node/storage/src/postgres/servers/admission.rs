@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 
 use sqlx::PgPool;
-use stint_model::domain::deployment::DeploymentId;
+use stint_model::health::deployment::DeploymentId;
 
 use super::status::NoPrimary;
 use super::{MOVING, Servers, deployment_id};

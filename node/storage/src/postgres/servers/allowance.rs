@@ -1,7 +1,7 @@
 //! Reads the limits of the nodes' Postgres role: how many connections it may open, and whether it may insert links.
 
 use sqlx::{Executor as _, FromRow as _, PgConnection};
-use stint_model::domain::database::ConnectionBudget;
+use stint_model::health::database::ConnectionBudget;
 
 /// Selects the role's connection limit, the number of other nodes, and whether the role may insert links. Nodes are
 /// counted by their health-check connections, whose statements all begin with `/* stint check */`. An ordinary role

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use sqlx::{Executor, PgConnection, Row};
-use stint_model::domain::database::Standbys;
-use stint_model::domain::warning::Warning;
+use stint_model::health::database::Standbys;
+use stint_model::health::warning::Warning;
 use tokio::time::Instant;
 
 use super::allowance::Allowance;

@@ -4,7 +4,7 @@
 //! **Invariant: a copy from a dump keeps the ID only if it is adopted in place of the original.**
 
 use sqlx::{PgConnection, PgPool};
-use stint_model::domain::deployment::DeploymentId;
+use stint_model::health::deployment::DeploymentId;
 
 use super::restores::marks_table;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::health::database::{Cause, WriteBlocker};
 use tokio::time::Instant;
 
 use crate::postgres::connection::code;

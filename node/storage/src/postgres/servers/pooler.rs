@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 
 use sqlx::{Connection as _, Executor as _, FromRow, PgConnection, Row as _};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use tokio::time::timeout;
 
 use super::probe_error::ProbeError;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sqlx::{Connection, PgConnection};
-use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::health::database::{Cause, WriteBlocker};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::timeline::TimelineRegister;
 use tokio::time::{sleep, timeout};

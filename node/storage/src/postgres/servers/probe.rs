@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sqlx::{Connection as _, PgConnection};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use tokio::time::{Instant, timeout};
 
 use super::allowance::Allowance;

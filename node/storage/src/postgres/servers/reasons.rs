@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::health::database::{Cause, WriteBlocker};
 
 use super::probe_error::ProbeError;
 use super::succession::Outdated;

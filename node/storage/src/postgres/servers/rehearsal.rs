@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 
 use super::probe::Probe;
 use super::startup_check::startup_check;

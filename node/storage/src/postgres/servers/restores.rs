@@ -7,7 +7,7 @@
 
 use sqlx::PgConnection;
 use stint_idgen::allocator::forgotten_links;
-use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ids::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
 
 /// The name of the row in `settings` with the last [`MarksLocation`], by which nodes detect a restore or restart.
 pub(super) const SETTING: &str = "marks_kept_in";

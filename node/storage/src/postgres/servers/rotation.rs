@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 
 use sqlx::pool::PoolConnection;
 use sqlx::{PgPool, Postgres};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
+use stint_model::links::ports::link_store::Replicas;
 use stint_model::ports::error_chain::Chain;
-use stint_model::ports::link_store::Replicas;
 use stint_model::ports::store_error::StoreError;
 use stint_telemetry::failing::{FailureTracker, Purpose, Work};
 use tokio::sync::oneshot;

@@ -2,7 +2,7 @@
 //! new rows get numbers that are taken or out of order.
 
 use sqlx::{FromRow as _, PgConnection};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 
 use crate::postgres::connection::fetch_unless_locked;
 

@@ -1,7 +1,7 @@
 //! Finds out whether the primary has the synchronous replicas that its commits wait for, also while nobody commits.
 
 use sqlx::{Executor as _, FromRow as _, PgConnection};
-use stint_model::domain::database::Standbys;
+use stint_model::health::database::Standbys;
 
 use crate::postgres::connection::code;
 

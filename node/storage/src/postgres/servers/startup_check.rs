@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use sqlx::{Connection, Executor, PgConnection};
-use stint_model::domain::warning::Warning;
+use stint_model::health::warning::Warning;
 use tokio::time::timeout;
 
 use super::pooler;

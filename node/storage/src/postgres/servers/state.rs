@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use stint_model::domain::database::WriteBlocker;
+use stint_model::health::database::WriteBlocker;
 use stint_telemetry::failing::FailureTracker;
 use tokio::time::Instant;
 

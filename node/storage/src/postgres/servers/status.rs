@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use stint_model::domain::database::{Cause, Database, Replica, Standbys, WriteBlocker};
+use stint_model::health::database::{Cause, Database, Replica, Standbys, WriteBlocker};
 use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};

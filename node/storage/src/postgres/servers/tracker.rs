@@ -9,22 +9,21 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
-use stint_model::domain::database::WriteBlocker;
+use stint_model::health::database::WriteBlocker;
 use stint_telemetry::failing::FailureTracker;
 use stint_telemetry::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use super::Primary;
 use super::check::{Check, Commits, StuckCommits};
 use super::probe_error::ProbeError;
 use super::reasons::{Exclusion, NotCandidate, PrimaryLost};
 use super::record::TimelineRecord;
 use super::rotation::ReadReplica;
-use super::rules;
 use super::server::Server;
 use super::state::{Candidate, ServerState, State};
 use super::succession::era;
+use super::{Primary, rules};
 
 /// How long a healthy replica may take to replay a new timeline record, and a check to find it there.
 const RECORD_ARRIVES_WITHIN: Duration = Duration::from_secs(5);

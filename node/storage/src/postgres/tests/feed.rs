@@ -1,14 +1,12 @@
 //! The change record, and reads from the primary.
 
 use futures_util::future::join_all;
-use stint_model::domain::alias::Alias;
-use stint_model::ports::change_feed::{Change, ChangeFeed as _};
-use stint_model::ports::link_store::{Edit, LinkChange, LinkStore as _, VisitOutcome};
+use stint_model::links::alias::Alias;
+use stint_model::links::ports::change_feed::{Change, ChangeFeed as _};
+use stint_model::links::ports::link_store::{Edit, LinkChange, LinkStore as _, VisitOutcome};
 
 use super::*;
-use crate::conformance::Content as _;
-use crate::conformance::DELETE;
-use crate::conformance::Store as _;
+use crate::conformance::{Content as _, DELETE, Store as _};
 
 fn change(seq: i64, of: i64, version: i64) -> Change {
     Change { seq, key: key(of), version }

@@ -2,8 +2,8 @@
 //! after a promotion.
 
 use stint_idgen::{IdRange, Lane};
-use stint_model::ports::block_store::BlockStore as _;
-use stint_model::ports::fence_store::FenceStore as _;
+use stint_model::ids::ports::block_store::BlockStore as _;
+use stint_model::ids::ports::fence_store::FenceStore as _;
 
 use super::*;
 

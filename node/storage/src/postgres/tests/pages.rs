@@ -1,11 +1,11 @@
 //! The cost of reading one page of a list doesn't depend on how many links there are, or who owns them.
 
-use stint_model::domain::access::OwnerId;
-use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::search_text::search_terms;
-use stint_model::domain::short_domain::DomainId;
-use stint_model::ports::link_search::LinkSearch as _;
-use stint_model::ports::link_store::{LinkStore as _, ListQuery};
+use stint_model::access::OwnerId;
+use stint_model::links::link::search_text::search_terms;
+use stint_model::links::ports::link_search::LinkSearch as _;
+use stint_model::links::ports::link_store::{LinkStore as _, ListQuery};
+use stint_model::links::short_domain::DomainId;
+use stint_model::links::short_domain::on_domain::OnDomain;
 
 use super::{database, number, open_single, run};
 use crate::postgres::links::list_statement;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::{Sqlite, Transaction};
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
+use stint_model::links::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::store_error::StoreError;
+use stint_model::values::timestamp::UnixMs;
 
 use super::rows;
 use crate::clicks::additions::Additions;

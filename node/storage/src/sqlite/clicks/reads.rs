@@ -4,8 +4,8 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use serde_json::json;
 use sqlx::{FromRow, SqliteConnection};
-use stint_model::domain::statistics::period::{Day, Window};
-use stint_model::ports::click_store::{HistoryQuery, QuarterRange};
+use stint_model::links::ports::click_store::{HistoryQuery, QuarterRange};
+use stint_model::links::statistics::period::{Day, Window};
 
 use crate::clicks::statements::{ClickStatements, Rows, SumRows, Wanted};
 use crate::clicks::sums::{FIND, STAMP};

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use sqlx::query::QueryAs;
 use sqlx::{Sqlite, SqliteConnection, Transaction};
-use stint_model::domain::statistics::subject::Subject;
+use stint_model::links::statistics::subject::Subject;
 use stint_model::ports::store_error::StoreError;
 
 use crate::clicks::additions::{Additions, ByTable};

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use stint_idgen::Lane;
-use stint_model::ports::fence_store::FenceStore as _;
+use stint_model::ids::ports::fence_store::FenceStore as _;
 use stint_tasks::lifecycle::Tasks;
 
 use super::rig::{Node, Register, name, options, primary};

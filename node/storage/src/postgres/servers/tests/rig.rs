@@ -147,6 +147,6 @@ impl Node {
     }
 }
 
-fn of<'a>(status: &'a ServersStatus, server: &Postgres) -> Option<&'a stint_model::domain::database::Replica> {
+fn of<'a>(status: &'a ServersStatus, server: &Postgres) -> Option<&'a stint_model::health::database::Replica> {
     status.replicas.iter().find(|replica| replica.server == name(server))
 }

@@ -4,7 +4,7 @@
 //! `PROPTEST_CASES` for a longer run, and `PROPTEST_RNG_SEED` for other cases.
 
 use proptest::prelude::*;
-use stint_model::domain::database::{Cause, WriteBlocker};
+use stint_model::health::database::{Cause, WriteBlocker};
 
 use super::super::super::Servers;
 use super::super::super::succession::{Adopts, Claim, Recorded, Succession, Used};

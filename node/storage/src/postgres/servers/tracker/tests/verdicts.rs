@@ -1,6 +1,6 @@
 //! The verdict that each rule of `rules.rs` gives, after the shortest series of checks that leads to it.
 
-use stint_model::domain::database::Cause;
+use stint_model::health::database::Cause;
 
 use super::*;
 

@@ -1,0 +1,7 @@
+//! The shortener over HTTP. `routes::follow` answers visitors.
+
+pub mod find_link;
+pub mod new_links;
+pub(crate) mod routes;
+pub mod visitor_limits;
+pub mod wire;

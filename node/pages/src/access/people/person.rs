@@ -1,0 +1,275 @@
+//! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them and revoke their API
+//! keys, invitations and shared statistics. Operators do that for anybody, in all teams.
+
+use std::iter::once;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Redirect, Response};
+use serde::Deserialize;
+use stint_api::format::{sentence, time};
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::parse_field;
+use stint_api::http::html::form::CheckedForm;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::note::Note;
+use stint_api::http::html::session::Session;
+use stint_api::http::state::Api;
+use stint_model::access::Scope;
+use stint_model::access::permit::{ManageTeam, Permit};
+use stint_model::access::person::{PersonId, Rank, Role, Team};
+use stint_service::access::people::PeopleError;
+use stint_service::access::people::members::{Intent, Member, Removal};
+use stint_service::leavers::{Access, Ended, Footprint, Leavers};
+
+use super::{Choice, PATH, choices, everybody, rights, send_invitation, title};
+use crate::access::keys::KeyRow;
+use crate::links::statistics::sharing;
+
+#[derive(Template)]
+#[template(path = "person.html")]
+struct PersonPage {
+    layout: Layout,
+    member: Member,
+    /// The person's roles. Only an operator sees the roles in other teams.
+    rights: Vec<(&'static str, Option<Team>)>,
+    /// The person's other teams, in which the signed-in operator can manage the person too.
+    elsewhere: Vec<Team>,
+    choices: Vec<Choice>,
+    /// The names of the API keys that a demotion would revoke.
+    admin_keys: Vec<String>,
+    groups: Vec<Group>,
+    is_cut: bool,
+    is_sso_only: bool,
+    /// The error message if the submitted form was refused.
+    refusal: Option<String>,
+}
+
+/// A section of the page with one kind of revocable [`Access`], such as the API keys that the person has made.
+struct Group {
+    title: &'static str,
+    help: &'static str,
+    rows: Vec<AccessRow>,
+}
+
+struct AccessRow {
+    id: String,
+    name: String,
+    details: String,
+    is_ticked: bool,
+}
+
+/// The confirmation page before the last operator, or a team's last admin, loses that role.
+#[derive(Template)]
+#[template(path = "person_last.html")]
+struct LastPage {
+    layout: Layout,
+    id: i64,
+    is_operator: bool,
+    form: ActionForm,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct ActionForm {
+    #[serde(rename = "do")]
+    action: String,
+    role: String,
+    confirmed: String,
+    /// The version of the person that the page showed.
+    seen: Option<String>,
+    /// The IDs of the accounts, API keys, invitations and shared statistics that are ticked for revocation.
+    end: Vec<String>,
+}
+
+type Number = Result<Path<i64>, PathRejection>;
+
+fn person_id(number: Number) -> Result<PersonId, PeopleError> {
+    number.map(|Path(id)| PersonId(id)).map_err(|_| PeopleError::NoPerson)
+}
+
+fn leavers(api: &Api) -> Leavers<'_> {
+    Leavers { people: &api.people, keys: &api.keys, shares: &api.shared_stats }
+}
+
+pub(super) async fn show(State(api): State<Arc<Api>>, session: Session, number: Number) -> Result<Response, Problem> {
+    let by = session.permit()?;
+    Ok(page(StatusCode::OK, &PersonPage::load(&api, &session, &by, person_id(number)?, &[]).await?))
+}
+
+pub(super) async fn act(
+    State(api): State<Arc<Api>>,
+    number: Number,
+    CheckedForm { session, form }: CheckedForm<ActionForm>,
+) -> Result<Response, Problem> {
+    let (by, id) = (session.permit()?, person_id(number)?);
+    let member = api.people.member(&by, id).await?;
+    let intent = Intent { seen: form.seen.as_deref(), is_confirmed: form.confirmed == "yes" };
+    let done = match form.action.as_str() {
+        "role" => {
+            let rank = parse_field("role", &form.role)?;
+            let changed = api.people.set_rank(&by, id, rank, intent).await;
+            changed.map(|(person, admin_keys)| {
+                let role = format!("{} now has the role “{}”.", person.address, title(rank));
+                once(role).chain(revoked(admin_keys)).collect::<Vec<_>>().join(" ")
+            })
+        }
+        "remove" => end(&api, &by, id, &form.end, Some(Removal::FromTeam), intent).await,
+        "remove-everywhere" => end(&api, &by, id, &form.end, Some(Removal::Everywhere), intent).await,
+        "end" => end(&api, &by, id, &form.end, None, intent).await,
+        "readmit" => {
+            let readmitted = api.people.let_back_in(&by, id).await;
+            readmitted.map(|person| format!("{} can sign in again, and is then listed here.", person.label()))
+        }
+        "reset" => return Ok(reset(&api, &session, &by, member).await?),
+        _ => return Err(Problem::field(ProblemKind::InvalidField, "do", "press one of the buttons")),
+    };
+    match done {
+        Err(PeopleError::Last(rank)) => {
+            let layout = Layout::new(&api, Some(&session), Section::People);
+            Ok(page(StatusCode::CONFLICT, &LastPage { layout, id: id.0, is_operator: rank == Rank::Operator, form }))
+        }
+        Err(error @ PeopleError::Stale) => {
+            let shown = PersonPage::load(&api, &session, &by, id, &form.end).await?;
+            Ok(page(StatusCode::CONFLICT, &PersonPage { refusal: Some(sentence(&error.to_string())), ..shown }))
+        }
+        // Users who have demoted or removed themselves may have lost access to the list of people.
+        Ok(_) if by.person == Some(id) && form.action != "end" => {
+            Ok(Redirect::to(&format!("{}/ui/account", api.settings.base_path())).into_response())
+        }
+        done => Ok(Note::saying(done?).send_to(&api, &session, if member.is_listed { PATH } else { everybody::PATH })),
+    }
+}
+
+/// Revokes the ticked items, and removes the person if `removal` is set. Returns a message that says what was revoked
+/// and what still works.
+async fn end(
+    api: &Api,
+    by: &Permit<ManageTeam>,
+    id: PersonId,
+    ticked: &[String],
+    removal: Option<Removal>,
+    intent: Intent<'_>,
+) -> Result<String, PeopleError> {
+    let Ended { left, count, admin_keys } = leavers(api).end(by, id, ticked, removal, intent).await?;
+    let (who, more) = (left.member.person.label(), if left.is_cut { " or more" } else { "" });
+    let mut sentences = if removal.is_some() { vec![format!("{who} is removed, and signed out.")] } else { Vec::new() };
+    match count {
+        0 if removal.is_some() => {}
+        0 => sentences.push("Nothing was ended: nothing was ticked that still worked.".to_owned()),
+        1 => sentences.push("The ticked item is ended.".to_owned()),
+        _ => sentences.push(format!("The {count} ticked items are ended.")),
+    }
+    sentences.extend(revoked(admin_keys));
+    let count_left = |is_kind: fn(&Access) -> bool, one: &str, many: &str| {
+        let count = left.access.iter().filter(|access| is_kind(access)).count();
+        (count > 0).then(|| format!("{count}{more} {}", if count == 1 { one } else { many }))
+    };
+    let kinds = [
+        count_left(|it| matches!(it, Access::Account(_)), "account with this address", "accounts with this address"),
+        count_left(|it| matches!(it, Access::Key(_)), "API key", "API keys"),
+        count_left(|it| matches!(it, Access::Share(..)), "share", "shares"),
+    ];
+    let kinds: Vec<String> = kinds.into_iter().flatten().collect();
+    if !kinds.is_empty() {
+        sentences.push(format!("Not ended: {}.", kinds.join(", ")));
+    }
+    Ok(sentences.join(" "))
+}
+
+fn revoked(admin_keys: usize) -> Option<String> {
+    match admin_keys {
+        0 => None,
+        1 => Some("Their API key with the scope “admin” is revoked.".to_owned()),
+        _ => Some(format!("Their {admin_keys} API keys with the scope “admin” are revoked.")),
+    }
+}
+
+async fn reset(api: &Api, session: &Session, by: &Permit<ManageTeam>, member: Member) -> Result<Response, PeopleError> {
+    if !member.is_listed {
+        return Err(PeopleError::NoPerson);
+    }
+    if member.person.is_from_provider() {
+        return Err(PeopleError::FromProvider);
+    }
+    // Inviting a member of the team only resets their password, so the role `Viewer` has no effect.
+    send_invitation(api, session, by, member.person.address, Rank::Member(Role::Viewer)).await
+}
+
+impl PersonPage {
+    async fn load(
+        api: &Api,
+        session: &Session,
+        by: &Permit<ManageTeam>,
+        id: PersonId,
+        ticked: &[String],
+    ) -> Result<Self, Problem> {
+        let Footprint { member, access, is_cut } = leavers(api).footprint(by, id).await?;
+        let mut rights = rights(&member.person);
+        rights.retain(|(_, team)| by.is_operator() || team.as_ref().is_none_or(|team| team.id == by.caller.owner));
+        let elsewhere = rights.iter().filter_map(|(_, team)| team.clone()).filter(|team| team.id != by.caller.owner);
+        let admin_keys = access.iter().filter_map(|access| match access {
+            Access::Key(key) if key.made_by == Some(id) && key.scopes.allow(Scope::Admin) => Some(key.name.to_string()),
+            _ => None,
+        });
+        Ok(Self {
+            layout: Layout::new(api, Some(session), Section::People),
+            admin_keys: admin_keys.filter(|_| member.person.is_operator).collect(),
+            elsewhere: elsewhere.collect(),
+            rights,
+            choices: choices(by, member.rank),
+            member,
+            groups: groups(api, access, ticked),
+            is_cut,
+            is_sso_only: api.people.is_sso_only(),
+            refusal: None,
+        })
+    }
+}
+
+/// Sorts a person's accounts, API keys, invitations and shared statistics into sections. Empty sections are dropped.
+fn groups(api: &Api, all: Vec<Access>, ticked: &[String]) -> Vec<Group> {
+    let group = |title, help| Group { title, help, rows: Vec::new() };
+    let mut groups = [
+        group(
+            "Accounts with the same address",
+            "A ticked one is removed from all teams. What they made is listed too.",
+        ),
+        group(
+            "API keys that they made",
+            "A ticked one is revoked, so programs that use it stop working. Keys with “admin” are always revoked \
+             when their maker leaves all teams.",
+        ),
+        group("Invitations that they made", "These also end by themselves when their maker is removed."),
+        group("Statistics that they shared", "The address of a ticked one stops working."),
+    ];
+    for access in all {
+        let id = access.id();
+        let (kind, name, details) = match access {
+            Access::Account(person) => {
+                let right = |(right, team): (&str, Option<Team>)| match team {
+                    Some(team) => format!("{right} in “{}”", team.name),
+                    None => right.to_owned(),
+                };
+                let roles: Vec<String> = rights(&person).into_iter().map(right).collect();
+                let way = if person.is_from_provider() { "Uses single sign-on" } else { "Has a password" };
+                (0, person.name.to_string(), format!("{way}. {}.", roles.join(", ")))
+            }
+            Access::Key(key) => {
+                let (name, team) = (key.name.to_string(), key.owner_name.clone());
+                let row = KeyRow::from(key);
+                (1, name, format!("For “{team}”, with {}. {}", row.scopes.join(", "), row.dates))
+            }
+            Access::Invitation(open) => {
+                let (role, until) = (open.rank.map_or("New password", title), time(open.expires_at));
+                (2, open.address.to_string(), format!("{role} in “{}”, open until {until}.", open.team.name))
+            }
+            Access::Share(_, shown) => (3, sharing::name(api, &shown), String::new()),
+        };
+        groups[kind].rows.push(AccessRow { is_ticked: ticked.contains(&id), id, name, details });
+    }
+    groups.into_iter().filter(|group| !group.rows.is_empty()).collect()
+}

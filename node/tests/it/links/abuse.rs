@@ -1,0 +1,4 @@
+//! Blocked domains, and visitors' reports.
+
+mod blocked_domains;
+mod reports;

@@ -1,0 +1,4 @@
+//! The scripts in `compose/`.
+
+mod smoke_verdicts;
+mod up;

@@ -1,0 +1,3 @@
+//! The tests that `make test` leaves to `make test-slow`.
+
+mod renewal;
