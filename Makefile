@@ -6,11 +6,6 @@
 CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 # The unit tests that start Postgres or Redis have one of these in their names.
 WITHOUT_SERVERS = --skip postgres --skip redis --skip conformance::fallback --skip limits::shared
-# `test` skips the tests with one of these in their names, and `test-slow` runs exactly those.
-SLOW = every_seed_keeps_every_invariant _in_ten_minutes _of_each_release_ _of_each_earlier_release_ https::renewal:: \
-	$(patsubst %,accidents::%::,diagnosis giving_up half_restored large_rows losses postgres stuck_log) \
-	$(patsubst %,cluster::%::,balancer clocks health identity init lost members older_data recovery regions settings sickness story tls unconfirmed witnesses) \
-	$(patsubst %,data_path::%::,changes connecting distance edits forks managed privileges redis_services refusals replicas shared_cache shared_redis slow sources stalls stuck timelines)
 # These tests often wait for servers, so more of them run at once than there are cores. Still more would be no faster.
 THREADS = $(or $(RUST_TEST_THREADS),$(shell expr $$(nproc) + 2))
 quick test test-slow test-loadtest explore: export RUST_TEST_THREADS := $(THREADS)
@@ -39,19 +34,19 @@ run:
 tidy:
 	cargo test --quiet -p stint-tidy
 
-## Runs the unit tests that need no servers, and the rules on files. Some of them: make quick ONLY=domain::label
+## Runs the unit tests that need no servers, and the rules on files. Some of them: make quick ONLY=values::label
 quick:
 	cargo test --quiet --workspace --exclude stint-loadtest --exclude stint-allocator \
 		--lib --test reader --test tidy --test stint_allocator -- $(WITHOUT_SERVERS) $(ONLY)
 
 ## Installs what is missing, such as Postgres and Redis, and runs all but the slow tests. Any test, slow or not: ONLY=links::  More data: LONG=1
 test: tools
-	@$(CARGO_TEST) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY),-- $(SLOW:%=--skip=%))
+	@$(CARGO_TEST) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY),-- --skip slow::)
 	@$(if $(ONLY),:,echo 'All passed. `make test-slow` runs the rest from the same build: more faults, the simulation, and older releases.')
 
-## Runs the tests that `make test` leaves out. Both together are `cargo test`.
+## Runs the tests in modules named `slow`, which `make test` leaves out. Both together are `cargo test`.
 test-slow: tools
-	@$(CARGO_TEST) --tests -- $(or $(ONLY),$(SLOW))
+	@$(CARGO_TEST) --tests -- $(or $(ONLY),slow::)
 
 ## Installs Chromium, nginx, PgBouncer, Patroni, Prometheus and other languages, and tests Stint with them. Takes ONLY too.
 test-interop: tools-interop
@@ -103,7 +98,7 @@ fix:
 
 ## Simulates a cluster of allocators with 200 seeds for safety, 200 for liveness and 40 for order. More: make sim SEEDS=2000
 sim:
-	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test --test sim every_seed_keeps_every_invariant -- --exact --nocapture
+	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test --test sim slow::every_seed_keeps_every_invariant -- --exact --nocapture
 
 ## Runs the properties and the simulation with new seeds, and says how to repeat a failure. A given seed: SEED=4711  More runs: SEEDS=2000
 explore:
@@ -153,13 +148,13 @@ chart:
 
 ## Measures Stint next to nginx, PostgreSQL and Redis, with 10,000 links and with SIZE (a million). Takes 90 minutes.
 bench:
-	.ci/bench
+	loadtest/bench/run
 
 ## Measures the memory and disk space that a link, its clicks and a connection take, also with the largest statistics. Takes ten minutes after the build.
 sizes: tools
 	cargo build --release --bin stint
-	python3 -B .ci/bench.d/sizes.py $(or $(CARGO_TARGET_DIR),target)/release/stint
-	python3 -B .ci/bench.d/large_rows.py $(or $(CARGO_TARGET_DIR),target)/release/stint
+	python3 -B loadtest/bench/sizes.py $(or $(CARGO_TARGET_DIR),target)/release/stint
+	python3 -B loadtest/bench/large_rows.py $(or $(CARGO_TARGET_DIR),target)/release/stint
 
 ## Checks that redirects, creates, IDs and codes don't need more instructions than before.
 instructions:
