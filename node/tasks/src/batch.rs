@@ -157,6 +157,7 @@ async fn run<I, O, W, F>(
         let can_start_beside = are_many && in_progress.len() < max_concurrent;
         if (can_start_alone || can_start_beside) && !next.is_empty() {
             let size = next.len();
+            gathering.starts(size);
             let began = Instant::now();
             in_progress.push(carry_out(std::mem::take(&mut next), &work).map(move |()| (size, began)));
             expected = 0;
@@ -168,7 +169,7 @@ async fn run<I, O, W, F>(
         let room = largest - next.len();
         tokio::select! {
             received = queue.recv_many(&mut next, room), if is_open && room > 0 => is_open = received > 0,
-            Some((size, began)) = in_progress.next() => if !longest_pause.is_zero() && gathering.pays(size, next.len()) {
+            Some((size, began)) = in_progress.next() => if !longest_pause.is_zero() && gathering.pauses(began.elapsed(), next.len()) {
                 expected = size + next.len();
                 until = Instant::now() + began.elapsed().min(longest_pause);
             },
@@ -293,13 +294,11 @@ mod tests {
             ("its batch ends", 50, 1, 0, &[1]),
             ("a single caller never waits", 0, 0, 1, &[1, 1]),
             ("three more arrive", 0, 0, 3, &[1, 1]),
-            ("they don't wait for the first caller", 50, 1, 0, &[1, 1, 3]),
-            ("nobody arrives during their batch", 50, 1, 0, &[1, 1, 3]),
-            ("so the first to come back waits", 1, 0, 1, &[1, 1, 3]),
-            ("for the others", 1, 0, 2, &[1, 1, 3, 3]),
-            ("their batch ends", 50, 1, 0, &[1, 1, 3, 3]),
-            ("only two come back", 10, 0, 2, &[1, 1, 3, 3]),
-            ("the pause ends", 12, 0, 0, &[1, 1, 3, 3, 2]),
+            ("they wait for the first caller", 50, 1, 0, &[1, 1]),
+            ("who comes back", 1, 0, 1, &[1, 1, 4]),
+            ("their batch ends", 50, 1, 0, &[1, 1, 4]),
+            ("only two come back", 10, 0, 2, &[1, 1, 4]),
+            ("the pause ends", 12, 0, 0, &[1, 1, 4, 2]),
         ] {
             tokio::time::advance(Duration::from_millis(ms)).await;
             gate.add_permits(finished);

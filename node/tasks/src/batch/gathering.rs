@@ -1,31 +1,59 @@
 //! Decides whether a batch should wait for the callers of the previous one.
 //!
 //! Callers that send a request right after each answer tend to split into two groups, which take turns. Each then waits
-//! for the other group's batch as well as its own. One short wait merges them, and they stay merged as long as each
-//! batch waits for them. But independent callers never come back, so for them a wait is only a delay.
+//! for the other group's batch as well as its own. A short pause merges them, and keeps them merged. But independent
+//! callers never come back, so for them a pause is only a delay.
 //!
-//! Merged callers are easy to recognize: almost nobody arrives while their batch is in progress. Two groups that take
-//! turns look like steady traffic, so now and then a batch waits anyway, to find out.
+//! So each pause is judged afterwards. Independent requests arrive at the same rate during a pause as during a batch,
+//! whereas callers who come back arrive mostly during the pause.
 
-/// Under steady traffic, one in this many batches waits in vain.
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// While pauses don't pay, one in this many batches still makes one, to notice when the callers have changed.
 const TRIED_EVERY: u32 = 32;
-/// Callers count as merged if a batch had at least this many for each one that arrived while it was in progress.
-const MERGED_RATIO: usize = 4;
+/// How much of the earlier pauses' result still counts after another pause.
+const MEMORY: f32 = 0.75;
+/// A pause pays if requests arrive at least this many times as fast during it.
+const FASTER: f32 = 1.5;
 
 #[derive(Debug, Default)]
 pub(super) struct Gathering {
-    batches_since_wait: u32,
+    /// Negative if recent pauses haven't paid.
+    score: f32,
+    batches_since_pause: u32,
+    pause: Option<Pause>,
+}
+
+#[derive(Debug)]
+struct Pause {
+    began: Instant,
+    /// How many requests were waiting then.
+    delayed: usize,
+    batch_time: Duration,
 }
 
 impl Gathering {
-    /// Whether to wait after a batch of `size` requests, during which `arrived` more have come.
-    pub(super) const fn pays(&mut self, size: usize, arrived: usize) -> bool {
-        self.batches_since_wait += 1;
-        let waits = size >= MERGED_RATIO * arrived || self.batches_since_wait >= TRIED_EVERY;
-        if waits {
-            self.batches_since_wait = 0;
+    /// Whether to pause after a batch that took `batch_time`, while so many requests are `waiting`.
+    pub(super) fn pauses(&mut self, batch_time: Duration, waiting: usize) -> bool {
+        self.batches_since_pause += 1;
+        if self.score < 0.0 && self.batches_since_pause < TRIED_EVERY {
+            return false;
         }
-        waits
+        self.batches_since_pause = 0;
+        self.pause = Some(Pause { began: Instant::now(), delayed: waiting, batch_time });
+        true
+    }
+
+    /// Notes that a batch of `size` requests starts.
+    #[expect(clippy::cast_precision_loss, reason = "batches are small")]
+    pub(super) fn starts(&mut self, size: usize) {
+        let Some(Pause { began, delayed, batch_time }) = self.pause.take() else { return };
+        // Compares the two rates without a division, so that longer pauses count more.
+        let during_pause = (size - delayed) as f32 * batch_time.as_secs_f32();
+        let during_batch = delayed as f32 * began.elapsed().as_secs_f32();
+        self.score = MEMORY * self.score + during_pause - FASTER * during_batch;
     }
 }
 
@@ -33,12 +61,24 @@ impl Gathering {
 mod tests {
     use super::*;
 
-    #[test]
-    fn merged_callers_are_always_waited_for_and_steady_traffic_rarely() {
-        let waits = |size, arrived| {
-            let mut gathering = Gathering::default();
-            (0..320).filter(|_| gathering.pays(size, arrived)).count()
-        };
-        assert_eq!([waits(64, 0), waits(60, 4), waits(5, 5), waits(32, 32)], [320, 320, 10, 10]);
+    /// How many of 320 batches of 4 ms pause for 2 ms, if so many requests arrive during a batch and during a pause.
+    async fn pauses(gathering: &mut Gathering, during_batch: usize, during_pause: usize) -> usize {
+        let mut count = 0;
+        for _ in 0..320 {
+            if gathering.pauses(Duration::from_millis(4), during_batch) {
+                count += 1;
+                tokio::time::advance(Duration::from_millis(2)).await;
+                gathering.starts(during_batch + during_pause);
+            }
+        }
+        count
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batches_pause_while_callers_come_back_and_rarely_under_steady_traffic() {
+        let mut gathering = Gathering::default();
+        assert_eq!(pauses(&mut gathering, 8, 4).await, 10, "steady traffic");
+        assert!(pauses(&mut gathering, 4, 60).await > 300, "busy callers, after one trial");
+        assert!(pauses(&mut gathering, 8, 4).await < 25, "steady traffic again");
     }
 }
