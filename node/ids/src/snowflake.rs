@@ -36,9 +36,8 @@ use super::breaker::Breaker;
 /// If the clock is behind the last ID by at most this much, a draw waits until it has caught up. NTP's corrections are
 /// smaller. After a larger jump, an immediate error is better than a queue of requests.
 const SHORT_ROLLBACK: Duration = Duration::from_millis(50);
-/// The pause before the clock is read again. IDs count milliseconds, but Tokio rounds each deadline up to its next
-/// millisecond anyway. A pause of a whole one would therefore skip every second millisecond.
-const UNTIL_NEXT_TICK: Duration = Duration::from_micros(1);
+/// The shortest pause before the clock is read again, because IDs count milliseconds.
+const TICK: Duration = Duration::from_millis(1);
 /// How many IDs are generated before the lease's lock is released, so that a large request doesn't delay small
 /// requests.
 const CHUNK: usize = 256;
@@ -80,6 +79,8 @@ struct Shared {
     /// Lets requests for IDs fail immediately while no worker ID can be leased.
     breaker: Breaker,
     had_lease: AtomicBool,
+    /// Requests that have found a millisecond used up take turns, so that only one of them waits for the next.
+    turn: tokio::sync::Mutex<()>,
     /// [`Allocator::recoveries`] when the lease was last requested or renewed.
     recoveries: AtomicU64,
 }
@@ -147,6 +148,7 @@ impl SnowflakeIds {
             wake,
             breaker,
             had_lease: AtomicBool::new(false),
+            turn: tokio::sync::Mutex::default(),
             recoveries: AtomicU64::new(0),
         });
         spawn.spawn("worker lease", Box::pin(lease::run(Arc::clone(&shared), spawn.stopping())));
@@ -251,12 +253,14 @@ impl Shared {
         let mut lease = self.changes.subscribe();
         let mut deadline = Instant::now() + self.options.patience;
         let mut stalled = false;
+        let mut turn = None;
         loop {
             let before = drawn.len();
             let Err(unavailability) = self.take(purpose, count, drawn) else { return Ok(()) };
             let now = Instant::now();
             if drawn.len() > before {
                 deadline = now + self.options.patience;
+                turn = None;
             }
             let Some(pause) = unavailability.pause(deadline.saturating_duration_since(now)) else {
                 return Err(unavailability);
@@ -265,6 +269,14 @@ impl Shared {
                 self.metrics.ids.stalls.increment(1);
                 stalled = true;
             }
+            if matches!(unavailability, Unavailability::Unavailable(SnowflakeError::ClockStopped)) {
+                match turn {
+                    None => turn = Some(self.turn.lock().await),
+                    Some(_) => self.generators.next_millisecond().await,
+                }
+                continue;
+            }
+            turn = None;
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 changed = lease.changed() => changed.expect("the sender lives as long as this source"),
@@ -281,8 +293,8 @@ impl Unavailability {
             return None;
         }
         let wanted = match why {
-            SnowflakeError::ClockStopped | SnowflakeError::Discarded { .. } => UNTIL_NEXT_TICK,
-            SnowflakeError::ClockWentBack { by } if *by <= SHORT_ROLLBACK => (*by).max(UNTIL_NEXT_TICK),
+            SnowflakeError::ClockStopped | SnowflakeError::Discarded { .. } => TICK,
+            SnowflakeError::ClockWentBack { by } if *by <= SHORT_ROLLBACK => (*by).max(TICK),
             SnowflakeError::TooEarly { wait } if *wait <= patience => *wait,
             SnowflakeError::NotLeased | SnowflakeError::LeaseOver | SnowflakeError::NoWorkerFree { .. } => patience,
             SnowflakeError::ClockWentBack { .. }

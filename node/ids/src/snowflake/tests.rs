@@ -17,8 +17,6 @@ use tokio::time::advance;
 
 use super::*;
 
-const TICK: Duration = Duration::from_millis(1);
-
 const fn secs(secs: u64) -> Duration {
     Duration::from_secs(secs)
 }
