@@ -106,7 +106,9 @@ impl SqliteStore {
         let in_memory = sqlx::query("PRAGMA temp_store = MEMORY").execute(&mut writer).await;
         in_memory.map_err(|source| OpenError::Open { path: shown(), source })?;
         let reading = options.create_if_missing(false).read_only(true);
-        let pool = || SqlitePoolOptions::new().max_connections(READERS).connect_lazy_with(reading.clone());
+        // A connection to a file doesn't break, and a test would cost each read another round trip to SQLite's thread.
+        let pooling = SqlitePoolOptions::new().max_connections(READERS).test_before_acquire(false);
+        let pool = || pooling.clone().connect_lazy_with(reading.clone());
         let (readers, searchers) = (pool(), pool());
         let write_options = writing.create_if_missing(false).pragma("temp_store", "MEMORY");
         Ok(Self {
