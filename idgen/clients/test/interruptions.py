@@ -64,6 +64,18 @@ class Interruptions(unittest.TestCase):
     def test_a_call_that_starts_a_refill(self):
         self.check_each_instruction(earlier_calls=49)
 
+    def test_a_call_that_sets_ids_aside_for_calls_without_the_lock(self):
+        self.server = Server(answer=lambda _: (200, {"ranges": [{"start": 10, "end": 10**9 + 10, "step": 10}]}))
+        self.check_each_instruction(earlier_calls=257)
+
+    def test_ids_that_are_set_aside_count_as_left_and_end_with_the_client(self):
+        server = Server(answer=lambda _: (200, {"ranges": [{"start": 1, "end": 100_001}]}))
+        ids = Ids(server.url, KEY, "orders")
+        self.assertEqual([ids.next() for _ in range(1000)], list(range(1, 1001)))
+        self.assertEqual(ids.status().left, 99_000)
+        ids.close()
+        self.assertRaises(RuntimeError, ids.next)
+
 
 if __name__ == "__main__":
     unittest.main()
