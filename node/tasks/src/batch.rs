@@ -244,6 +244,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_batch_can_be_larger_than_usual() {
+        let sizes = Mutex::new(Vec::new());
+        let pace = Pace { largest: 4096, ..Pace::default() };
+        let (batcher, worker) = Batcher::paced(CancellationToken::new(), pace, |items: Vec<u32>| {
+            sizes.lock().push(items.len());
+            async { Ok(items) }
+        });
+        let mut requests = join_all((0..4000).map(|item| batcher.submit(item)));
+        assert!(poll!(&mut requests).is_pending());
+        tokio::select! { _ = requests => {}, () = worker => unreachable!("it never ends") };
+        assert_eq!(*sizes.lock(), [4000]);
+    }
+
+    #[tokio::test]
     async fn while_a_batch_is_in_progress_another_one_starts_only_if_many_wait() {
         let (started, gate) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Semaphore::new(0)));
         let (noted, waiting) = (Arc::clone(&started), Arc::clone(&gate));

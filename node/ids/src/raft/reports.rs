@@ -39,3 +39,26 @@ impl Reports {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures_util::future::join_all;
+    use futures_util::poll;
+    use stint_idgen::allocator::{GrantId, HolderId};
+    use tokio::sync::Semaphore;
+
+    use super::*;
+    use crate::raft::tests::rig::Rig;
+
+    #[tokio::test(start_paused = true)]
+    async fn reports_that_arrive_during_a_call_share_the_next() {
+        let (allocator, reports) = (Rig::new().allocator, Reports::default());
+        allocator.reports.forget_permits(Semaphore::MAX_PERMITS);
+        let report = |grant| vec![Command::Return { holder: HolderId(1), grant: GrantId(grant), used_to: 0 }];
+        let mut sending = join_all((0..20).map(|grant| reports.send(&*allocator, report(grant))));
+        assert!(poll!(&mut sending).is_pending());
+        allocator.reports.add_permits(1);
+        sending.await;
+        assert_eq!(*allocator.batches.lock(), [1, 19]);
+    }
+}
