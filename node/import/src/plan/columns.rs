@@ -72,7 +72,11 @@ impl Assignment {
                 self.give(&plain(time.label()), time);
             }
         }
-        // By itself, "Source" or "Content" can mean anything, and would change every target.
+    }
+
+    /// Assigns the labels of a campaign's parts. By itself, "Source" or "Content" can mean anything, and would change
+    /// every target.
+    fn give_campaign(&mut self) {
         if self.has_column("campaignname") {
             for (label, parameter) in CAMPAIGN {
                 if !self.has_column(parameter) {
@@ -104,7 +108,8 @@ impl Assignment {
             self.give("to", Field::Url);
         }
         let has_names = self.fields.iter().flatten().any(|field| field.is_name());
-        if !has_names && ["target", "destination", "dest"].iter().any(|name| self.has_column(name)) {
+        let has_campaign = self.has_column("campaignname") && self.has_column("medium");
+        if !has_names && !has_campaign && ["target", "destination", "dest"].iter().any(|name| self.has_column(name)) {
             self.give("source", Field::Alias);
         }
         // Fall back to the column `domain_id`. Otherwise, the links could end up on another domain than before.
@@ -163,6 +168,7 @@ impl Mapping {
         }
         found.give_labels();
         found.complete(product);
+        found.give_campaign();
         let implied = product.map(|product| product.implied(|name| found.has_column(name))).unwrap_or_default();
         let may_have_folder = product.is_some_and(|product| product.may_have_folder(|name| found.has_column(name)));
         let is_decided = found.fields.iter().map(Option::is_some).collect();

@@ -25,7 +25,7 @@ enum OtherMeaning {
     /// Ordinary text, such as a street under `address`.
     Text,
     CampaignSource {
-        has_medium: bool,
+        has_other_part: bool,
     },
     /// The date of an event, not of the link. Holds the heading of the event's column.
     DateOf(String),
@@ -38,9 +38,9 @@ impl Misfit {
             ("code", Field::Alias) => OtherMeaning::HttpStatus,
             _ if mapping.product.is_some_and(|product| product != Product::Kutt) => return None,
             ("address" | "key" | "keyword", Field::Alias) => OtherMeaning::Text,
-            ("source", Field::Alias) => {
-                OtherMeaning::CampaignSource { has_medium: mapping.find_named("medium").is_some() }
-            }
+            ("source", Field::Alias) => OtherMeaning::CampaignSource {
+                has_other_part: ["medium", "campaignname"].iter().any(|part| mapping.find_named(part).is_some()),
+            },
             ("startdate" | "startsat", Field::ValidFrom) | ("enddate" | "endsat", Field::ExpiresAt) => {
                 let is_occasion = |other: &&Column| words(&other.name).iter().any(|word| is_among(word, OCCASIONS));
                 OtherMeaning::DateOf(mapping.columns.iter().find(is_occasion)?.name.clone())
@@ -54,8 +54,8 @@ impl Misfit {
         let fits = match &self.meaning {
             OtherMeaning::HttpStatus => is_among(cell, "301 302 303 307 308 404 410"),
             OtherMeaning::Text => cell.contains(' '),
-            OtherMeaning::CampaignSource { has_medium } => {
-                !cell.contains('/') && (*has_medium || target.contains(&format!("utm_source={cell}")))
+            OtherMeaning::CampaignSource { has_other_part } => {
+                !cell.contains('/') && (*has_other_part || target.contains(&format!("utm_source={cell}")))
             }
             OtherMeaning::DateOf(_) => true,
         };
@@ -81,6 +81,9 @@ impl Misfit {
         let likely: &[Field] = match field {
             Field::ValidFrom => &[Field::Ignore, Field::ValidFrom],
             Field::ExpiresAt => &[Field::Ignore, Field::ExpiresAt],
+            _ if matches!(self.meaning, OtherMeaning::CampaignSource { .. }) => {
+                &[Field::Ignore, Field::Alias, Field::Utm]
+            }
             _ => &[Field::Ignore, Field::Alias],
         };
         let refusal = Refusal::invalid(format!("{} seems to be {meaning} of the link", quote(cell)));

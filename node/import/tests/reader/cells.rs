@@ -167,6 +167,10 @@ fn the_labels_of_a_campaign_count_beside_its_name() {
     );
     assert_eq!(target("Campaign name,utm_campaign", "May fair,may"), format!("{URL}?utm_campaign=may"));
     assert_eq!(target("Medium,Content", "Oil,A pond"), URL);
+
+    let redirect = |source: &str| format!("Source,Target,Campaign name\n{source},{URL},May\n");
+    assert_eq!(read(redirect("/spring"))[0]["alias"], "spring");
+    assert_has(stop(redirect("news")), &["the source of a campaign", "Source=utm"]);
 }
 
 #[test]
