@@ -406,7 +406,8 @@ fn with_time_of_day<'a>(
     else {
         return Ok(cell);
     };
-    let filled = |field| Some(cells.get(mapping.find(field)?)?.trim()).filter(|cell| !is_placeholder(cell));
+    let filled =
+        |field| Some(cells.get(mapping.find(field)?)?.trim()).filter(|cell| !cell.is_empty() && !is_placeholder(cell));
     match (filled(day_field), filled(time_field)) {
         (Some(day), Some(time)) if !is_never(day) => Ok(format!("{day} {time}").into()),
         (None, Some(time)) => Err(Refusal::invalid(format!("{} has no date in “{}”", quote(time), day_field.label()))),
