@@ -140,6 +140,10 @@ impl Iterator for Reader {
             {
                 row.requests_mut().for_each(|request| request.set("url", path.as_str()));
             }
+            if row.text("url").is_some_and(|url| url.contains(char::REPLACEMENT_CHARACTER)) {
+                let cause = "the target has a damaged character, shown as \u{fffd}; correct it in the file";
+                row.refuse(Refusal { column: row.column_of("url"), ..Refusal::new(422, "invalid-url", cause) });
+            }
             let mut row = self.objects.converter.options.chains.apply(row);
             if let Some(earlier) = &mut self.earlier_rows {
                 row.is_update = true;

@@ -215,3 +215,9 @@ fn with_numbered_columns_a_row_with_a_known_heading_is_the_header() {
     assert_has(format!("{unfinished:?}"), &["`menu,tbd` is read as the header row"]);
     assert_eq!(read_with("password,example.org/a\nmap,https://example.org/map\n", &numbered).unwrap().len(), 2);
 }
+
+#[test]
+fn a_target_with_invalid_utf16_is_refused() {
+    let units = "\u{feff}url\nhttps://example.com/a".encode_utf16().chain([0xD83D, u16::from(b'\n')]);
+    assert_has(read(units.flat_map(u16::to_le_bytes).collect::<Vec<_>>()).remove(0), &["damaged character"]);
+}
