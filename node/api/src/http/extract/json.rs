@@ -3,6 +3,7 @@
 mod lenient;
 
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use self::lenient::{Lenient, Nulls, Refusal};
@@ -31,7 +32,10 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], nulls: Nulls) -> Result<T, Problem> 
     if is_object && let Ok(value) = serde_json::from_str(text) {
         return Ok(value);
     }
-    let json: &RawValue = serde_json::from_str(text).map_err(|error| malformed(error.to_string()))?;
+    let json: &RawValue = serde_json::from_str(text).map_err(|error| {
+        // The full parser names more causes, such as a trailing comma.
+        malformed(serde_json::from_str::<Value>(text).err().unwrap_or(error).to_string())
+    })?;
     if !is_object {
         return Err(Problem::new(ProblemKind::InvalidField, "the body must be a JSON object: {\"name\": value, …}"));
     }
@@ -71,6 +75,11 @@ mod tests {
         let expected = Order { count: 2, parts: vec![Order { count: 60, parts: Vec::new() }] };
         assert_eq!(parse_posted::<Order>(json).unwrap(), expected);
         assert_eq!(parse_object::<Order>(json).unwrap_err().invalid_field(), Some("parts[0].parts"));
+    }
+
+    #[test]
+    fn a_trailing_comma_is_named() {
+        assert!(parse_posted::<Order>(br#"{"count": 1,}"#).unwrap_err().detail().contains("trailing comma"));
     }
 
     #[test]
