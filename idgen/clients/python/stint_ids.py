@@ -583,6 +583,8 @@ class _Reserved:
             self.ready.extend(itertools.islice(numbers, count))  # No signal handler runs within this call.
             self.left -= count
             self.used += count
+            if self.ids._is_closed:  # A signal handler has closed the client during this call.
+                self.ready.clear()
 
     def drop_expired(self) -> None:
         while self.ranges and self.ranges[0][1] <= time.monotonic():
