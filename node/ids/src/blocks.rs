@@ -26,8 +26,8 @@ use tokio::time::timeout;
 
 use super::postgres_blocks::PostgresBlocks;
 use super::redis_blocks::RedisBlocks;
-pub use super::supply::BlockOptions;
-use super::supply::{BlockSource, Ended, IdBuffer, NoBlock, TimelineWatch};
+pub use crate::buffer::BlockOptions;
+use crate::buffer::{BlockSource, Ended, IdBuffer, NoBlock, TimelineWatch};
 use stint_redis::server::RedisServer;
 
 /// How long one attempt to get a block may take. A block that arrives later is never used.

@@ -14,11 +14,12 @@
 //! Redis and Postgres each have their own *lane* (range of link keys), and Snowflake keys lie outside all lanes. The
 //! database keeps a high-water *mark* for each lane, which reveals a source that has lost its data.
 //!
-//! Begin with `supply.rs`, which has the buffer of reserved IDs and refills it. Then read `postgres_blocks.rs`, the
+//! Begin with `buffer.rs`, which has the buffer of reserved IDs and refills it. Then read `postgres_blocks.rs`, the
 //! simplest source of blocks, and `raft.rs`. `conformance.rs` has the tests that every source must pass.
 
 pub mod blocks;
 mod breaker;
+mod buffer;
 #[cfg(test)]
 mod conformance;
 pub mod fallback;
@@ -26,4 +27,3 @@ mod postgres_blocks;
 pub mod raft;
 pub mod redis_blocks;
 pub mod snowflake;
-mod supply;

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use stint_idgen::{IdRange, Lane};
 use stint_model::ids::ports::block_store::{BlockStore, POSTGRES_SOURCE};
 
-use super::supply::{BlockSource, Ended, NoBlock};
+use crate::buffer::{BlockSource, Ended, NoBlock};
 
 /// Gets blocks of link keys by incrementing a counter in Postgres.
 #[derive(Debug)]

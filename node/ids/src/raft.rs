@@ -20,8 +20,8 @@ mod direct;
 mod drops;
 mod first_use;
 mod holder;
+mod namespace;
 mod ordered;
-mod pool;
 mod reports;
 mod seeds;
 #[cfg(test)]
@@ -32,13 +32,13 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::namespace::NamespacePool;
 use async_trait::async_trait;
 use drops::LinkKeys;
 use first_use::Found;
 use holder::Holder;
 use ordered::OrderedIds;
 use parking_lot::{Mutex, RwLock};
-use pool::NamespacePool;
 use reports::Reports;
 use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::scramble::ScrambleKey;
@@ -52,7 +52,7 @@ use stint_model::ports::spawn::Spawn;
 use stint_telemetry::metrics::IdMetrics;
 
 use super::breaker::Breaker;
-use super::supply::{BlockOptions, IdBuffer, TimelineWatch};
+use crate::buffer::{BlockOptions, IdBuffer, TimelineWatch};
 
 /// The options of a node that gets IDs from the allocators.
 #[derive(Clone, Debug)]

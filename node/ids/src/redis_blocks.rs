@@ -18,7 +18,7 @@ use stint_model::ids::ports::block_store::{BlockStore, REDIS_SOURCE};
 use stint_telemetry::metrics::IdMetrics;
 pub use timeline::RedisTimeline;
 
-use super::supply::{BlockSource, Ended, NoBlock};
+use crate::buffer::{BlockSource, Ended, NoBlock};
 use stint_redis::server::RedisServer;
 
 /// How many blocks in a row the database may refuse before the refill backs off. The database refuses a block if

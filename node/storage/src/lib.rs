@@ -9,7 +9,7 @@ mod link_row;
 pub mod migrations;
 mod new_links;
 mod on_domain;
-mod page;
+mod paging;
 mod portable;
 pub mod postgres;
 pub mod sqlite;

@@ -4,11 +4,11 @@
 //! finds out whether the commit succeeded, reads are repeated, and other changes return an error that says the result
 //! is unknown.
 
-mod change;
-mod changes;
+mod change_record;
 pub mod clicks;
 mod connection;
 mod create;
+mod edit;
 mod fence;
 mod intake;
 mod links;

@@ -1,4 +1,4 @@
-//! The shortener over HTTP. `routes::follow` answers visitors.
+//! The shortener over HTTP. `routes::redirect` answers visitors.
 
 pub mod find_link;
 pub mod new_links;

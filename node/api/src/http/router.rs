@@ -23,7 +23,7 @@ use super::error::{Problem, ProblemKind};
 use super::extract::Authenticated;
 use super::ids::routes::{cluster, issue as ids, namespaces, patterns, pools, recovery, workers};
 use super::layers;
-use super::links::routes::{compat, domains, follow, manage as links, reports, short_domains, stats};
+use super::links::routes::{compat, domains, manage as links, redirect, reports, short_domains, stats};
 use super::routes::{audit, docs, health, keys, problems, static_files};
 use super::state::{Api, IdApi};
 
@@ -87,7 +87,7 @@ fn link_routes() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(reports::report_link, reports::dismiss_reports))
         .routes(routes!(reports::list_reports))
         .routes(routes!(audit::read_audit_log))
-        .routes(routes!(follow::follow, follow::unlock))
+        .routes(routes!(redirect::follow, redirect::unlock))
 }
 
 /// The OpenAPI document as JSON. `docs/openapi.json` is its committed copy; a test compares them.
@@ -104,7 +104,7 @@ fn document_under(base: &str) -> String {
 pub fn router(api: Arc<Api>, pages: Router<Arc<Api>>) -> Routes {
     let common = Arc::clone(&api.common);
     let (documented, _) = link_routes().split_for_parts();
-    let following = get(follow::follow).post(follow::unlock).fallback(method_not_allowed);
+    let following = get(redirect::follow).post(redirect::unlock).fallback(method_not_allowed);
     let routes = documented
         // A link may also have the alias `bulk`.
         .route("/api/v1/links/bulk", get(links::get_link).patch(links::update_link).delete(links::delete_link))

@@ -19,9 +19,9 @@ use stint_model::ids::ports::id_source::NamespaceSource as _;
 use tokio::time::sleep;
 
 use super::holder::Holder;
-use super::pool::NamespacePool;
+use super::namespace::NamespacePool;
 use super::{Context, RaftIds, start_buffer};
-use crate::supply::IdBuffer;
+use crate::buffer::IdBuffer;
 
 /// How often the task looks at what the client of the allocators has learned. That client asks once a second.
 const INTERVAL: Duration = Duration::from_millis(250);

@@ -15,7 +15,7 @@ use stint_model::ports::entropy::random_128;
 
 use super::cached_status::CachedStatus;
 use super::{Context, is_gone};
-use crate::supply::{BlockSource, Ended, NoBlock};
+use crate::buffer::{BlockSource, Ended, NoBlock};
 
 /// Requests one namespace's blocks from the allocators.
 ///

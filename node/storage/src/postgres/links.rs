@@ -24,7 +24,7 @@ use super::statements::within;
 use super::{PgStore, failed};
 use crate::new_links::earlier_request;
 use crate::on_domain::{FEW, on_domain};
-use crate::page;
+use crate::paging;
 
 /// Deletes old idempotency keys. The limit keeps each transaction to some tens of milliseconds.
 const FORGET: &str = "
@@ -145,7 +145,7 @@ async fn list(pool: PgPool, query: &ListQuery) -> Result<Vec<Link>, sqlx::Error>
     let statement = sqlx::AssertSqlSafe(list_statement(query, has_few_links));
     let list = sqlx::query_as(statement).persistent(false).bind(query.owner.map(owner_id)).bind(&query.tag);
     let list = list.bind(created_at).bind(key).bind(i64::try_from(query.limit).unwrap_or(i64::MAX));
-    let links = page::read_links(list.fetch(&mut *transaction), row::link).await?;
+    let links = paging::read_links(list.fetch(&mut *transaction), row::link).await?;
     transaction.commit().await?;
     Ok(links)
 }

@@ -26,7 +26,7 @@ use super::row::{self, LinkRow, Statement, owner_id, select_page};
 use super::{PgStore, failed};
 use crate::letters::to_letters;
 use crate::on_domain::{key_on_domain, on_domain, total_on_domain};
-use crate::page::{read_links, read_page};
+use crate::paging::{read_links, read_page};
 use crate::portable::counts::{count_links, tags_in_use};
 
 /// How many of the newest links a search scans before it uses the index. Small in tests, so that they reach the index.

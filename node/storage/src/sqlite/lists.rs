@@ -13,7 +13,7 @@ use stint_model::values::timestamp::UnixMs;
 
 use super::row::{LinkRow, link};
 use crate::on_domain::{FEW, on_domain, total_on_domain};
-use crate::page::{read_links, read_page};
+use crate::paging::{read_links, read_page};
 
 #[derive(sqlx_macros::FromRow)]
 struct ClickedRow {

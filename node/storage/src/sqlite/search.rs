@@ -26,7 +26,7 @@ use super::row::{LinkRow, link};
 use super::{SqliteStore, begin, failed};
 use crate::letters::to_letters;
 use crate::on_domain::key_on_domain;
-use crate::page::read_links;
+use crate::paging::read_links;
 use crate::portable::counts::{count_links, tags_in_use};
 
 /// After this time, SQLite gives up a search.

@@ -2,8 +2,8 @@
 
 pub(crate) mod compat;
 pub(crate) mod domains;
-pub(crate) mod follow;
 pub(crate) mod manage;
+pub(crate) mod redirect;
 pub(crate) mod reports;
 pub(crate) mod short_domains;
 pub(crate) mod stats;

@@ -32,7 +32,7 @@ use crate::http::ids::routes::issue as ids;
 use crate::http::ids::witnesses::witnessed;
 use crate::http::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route};
 use crate::http::links::routes::compat::yourls;
-use crate::http::links::routes::{follow, manage as links};
+use crate::http::links::routes::{manage as links, redirect};
 use crate::http::state::{Api, IdApi};
 
 /// Everything that a port answers.
@@ -68,7 +68,7 @@ impl Routes {
             return None;
         }
         let started = api.clock.monotonic();
-        let redirect = follow::from_memory(api, request.uri(), request.headers(), peer.ip())?;
+        let redirect = redirect::from_memory(api, request.uri(), request.headers(), peer.ip())?;
         let exchange = Exchange::begin(api, FOLLOW, request, started);
         // Reuse the request's header map, which hyper then recycles for the next request, to save an allocation.
         let mut response = redirect.into_response(std::mem::take(request.headers_mut()));
@@ -95,7 +95,7 @@ impl Routes {
             match (request.method(), request.uri().path()) {
                 (&Method::POST, LINKS) => return call(links::create_link, LINKS, api, request),
                 (&Method::GET, path) if is_simple_name(path) && path != yourls::PATH => {
-                    return call(follow::follow, FOLLOW, api, request);
+                    return call(redirect::follow, FOLLOW, api, request);
                 }
                 _ => {}
             }
@@ -120,9 +120,9 @@ impl Routes {
         if is_free {
             self.route(request).await
         } else if request.method() == Method::POST {
-            call(follow::unlock, FOLLOW, api, request).await
+            call(redirect::unlock, FOLLOW, api, request).await
         } else {
-            call(follow::follow, FOLLOW, api, request).await
+            call(redirect::follow, FOLLOW, api, request).await
         }
     }
 }

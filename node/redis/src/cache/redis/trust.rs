@@ -20,7 +20,7 @@
 //!
 //! For rule 2, the record must show where it begins, even if nothing has changed for hours. So it is never empty:
 //! deleting old changes keeps the newest of them, and a record that is new or was emptied gets a first entry whose
-//! number is above all numbers ever used (`node/storage/src/postgres/changes.rs`). An empty record would not show
+//! number is above all numbers ever used (`node/storage/src/postgres/change_record.rs`). An empty record would not show
 //! whether nothing had ever changed or all changes had been deleted.
 
 use parking_lot::RwLock;

@@ -28,7 +28,7 @@ use crate::http::context::log_fields;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{hosts, parse_object, read_body};
 use crate::http::links::new_links;
-use crate::http::links::routes::follow;
+use crate::http::links::routes::redirect;
 use crate::http::state::Api;
 
 /// The path of the API.
@@ -70,9 +70,9 @@ pub(super) async fn answer(State(api): State<Arc<Api>>, request: Request) -> Res
 async fn visit(api: Arc<Api>, request: Parts, body: Result<Bytes, Problem>) -> Result<Response, Problem> {
     let request = Request::from_parts(request, Body::from(body?));
     if request.method() == Method::POST {
-        follow::unlock(State(api), request).await
+        redirect::unlock(State(api), request).await
     } else {
-        follow::follow(State(api), request).await
+        redirect::follow(State(api), request).await
     }
 }
 

@@ -19,7 +19,7 @@ use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::visitors::SCAN_MARKER;
 use crate::http::extract::{Name, OnDomain, Query};
 use crate::http::limits::Sender;
-use crate::http::links::routes::follow::look_up;
+use crate::http::links::routes::redirect::look_up;
 use crate::http::links::visitor_limits::admit;
 use crate::http::links::wire::parameters::{DEFAULT_MARGIN, MAX_MARGIN};
 use crate::http::state::Api;

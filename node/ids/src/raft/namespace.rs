@@ -20,7 +20,7 @@ use super::direct::{Counters, DirectIds, MAX_SHARED};
 use super::holder::Holder;
 use super::seeds::takes_seed;
 use super::{Context, start_buffer};
-use crate::supply::IdBuffer;
+use crate::buffer::IdBuffer;
 
 /// Requests for up to this many consecutive IDs are served from reserved blocks. Larger requests would too often span
 /// two blocks.
