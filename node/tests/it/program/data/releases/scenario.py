@@ -221,7 +221,7 @@ def work_together(api: Api) -> None:
     """A person, a link in the bin, one that was handed over, and a further domain."""
     alice = key_of("alice")
     api.browse("/login", {"key": ADMIN_KEY})
-    csrf = re.findall(r'name="csrf" value="(\w+)"', api.browse("/ui/people"))[0]
+    csrf = re.findall(r'name="csrf" value="([^"]+)"', api.browse("/ui/people"))[0]
     if api.has_top_links():
         api.browse("/ui/shared", {"csrf": csrf, "do": "share", "tag": "shared"})
     api.browse("/ui/people", {"csrf": csrf, "address": PERSON["address"], "role": "editor"})
@@ -294,6 +294,10 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
         # After a repair, the pools make services wait.
         for pool in api.ok("GET /api/v1/pools")["pools"]:
             api.ok(f"PATCH /api/v1/pools/{pool['name']}", resume)
+    if api.knows("UpdateNamespaceRequest", retire := {"retired": True}):
+        name = f"former-{len(issued['tickets'])}"
+        api.ok("POST /api/v1/namespaces", {"name": name})
+        api.ok(f"PATCH /api/v1/namespaces/{name}", retire)
     if api.has("/api/v1/workers"):
         lease = api.ok("POST /api/v1/workers", {})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})
