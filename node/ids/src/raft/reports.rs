@@ -29,6 +29,9 @@ impl Reports {
         let sending = async {
             let _turn = self.turn.lock().await;
             let waiting = std::mem::take(&mut *self.waiting.lock());
+            if waiting.is_empty() {
+                return None;
+            }
             let mut answers = allocator.submit_all(waiting).await.into_iter();
             answers
                 .find(|answer| !matches!(answer, Ok(Reply::Returned { .. } | Reply::Refused(Refusal::GrantNotLive(_)))))
