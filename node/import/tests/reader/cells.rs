@@ -170,7 +170,7 @@ fn the_labels_of_a_campaign_count_beside_its_name() {
 
     let redirect = |source: &str| format!("Source,Target,Campaign name\n{source},{URL},May\n");
     assert_eq!(read(redirect("/spring"))[0]["alias"], "spring");
-    assert_has(stop(redirect("news")), &["the source of a campaign", "Source=utm"]);
+    assert_has(stop(redirect("news")), &["the source of a campaign", "such as alias or utm"]);
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn a_time_of_day_joins_the_date_in_another_column() {
     assert_eq!(times(row("2031-05-01,,2031-05-02,-")), json!(["2031-05-01T00:00:00.000Z", "2031-05-02T23:59:59.999Z"]));
     assert_has(row(",9:30,,"), &["9:30", "has no date in “Works from”"]);
     assert_has(row("2031-05-01 8:00,9:30,,"), &["is no date"]);
-    assert_has(stop(format!("Target,Start time\n{URL},2031-05-01 9:30\n")), &["--column 'Start time=valid_from'"]);
+    assert_has(stop(format!("Target,Start time\n{URL},2031-05-01 9:30\n")), &["such as valid_from"]);
 
     let texts = |cells: &[&str]| {
         cells.iter().map(|text| ["<c t=\"inlineStr\"><is><t>", text, "</t></is></c>"].concat()).collect::<String>()
