@@ -180,7 +180,9 @@ fn links(count: u64) -> String {
 impl Row {
     /// A link as the list shows it. `None` if it was deleted.
     fn new(api: &Api, filter: &Filter, link: &Link, clicks: u64, zone: &Zone) -> Option<Self> {
-        let (content, name, now) = (link.content.as_ref()?, api.code(link), UnixMs::from_clock(api.clock.unix_ms()));
+        let content = link.content.as_ref()?;
+        let name = api.code(link);
+        let now = UnixMs::from_clock(api.clock.unix_ms());
         let day = |moment| zone.at(moment).strftime("%-d %b %Y").to_string();
         let tag = |name: &str| {
             let name = name.to_owned();

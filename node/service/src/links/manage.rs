@@ -247,8 +247,9 @@ impl ManageLinks {
 
     /// Returns the content after the change.
     fn check_change(&self, change: &LinkChange, mut content: LinkContent) -> Result<LinkContent, LinkError> {
-        let (rules, expired_url) = (change.rules.as_deref().unwrap_or_default(), change.expired_url.as_ref());
-        self.create.check_targets(change.url.as_ref(), rules, expired_url.and_then(Option::as_ref), false)?;
+        let rules = change.rules.as_deref().unwrap_or_default();
+        let expired_url = change.expired_url.as_ref().and_then(Option::as_ref);
+        self.create.check_targets(change.url.as_ref(), rules, expired_url, false)?;
         change.clone().apply(&mut content);
         let may_have_ended = content.options.expired_url.is_some();
         if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.now() && !may_have_ended) {

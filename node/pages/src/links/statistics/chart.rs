@@ -50,7 +50,8 @@ impl Chart {
         let highest = most.map_or(0, |(_, counts)| counts.people + counts.bots);
         let (step, parts) = axis(highest);
         let all = parts * step;
-        let (wide, name) = (count.max(1) as u64, |start: &ZonedDateTime| name(start, interval));
+        let wide = count.max(1) as u64;
+        let name = |start: &ZonedDateTime| name(start, interval);
         let bar = |(at, (start, counts)): (u64, &(&ZonedDateTime, &Counts))| Bar {
             name: name(start),
             people: number(counts.people),

@@ -99,8 +99,6 @@ impl MemberResponse {
         let lag = last_log_index.zip(matched_index).map(|(last, matched)| last.saturating_sub(matched));
         let role = if is_voter { Role::Voter } else { Role::Learner };
         let clock_offset_ms = condition.clock_offsets_ms.get(&node_id).copied();
-        let (recovering, stuck) = (condition.recovering.contains(&node_id), condition.stuck.contains(&node_id));
-        let cannot_call_leader = condition.cannot_call_leader.contains(&node_id);
         Self {
             node_id,
             address,
@@ -109,9 +107,9 @@ impl MemberResponse {
             matched_index,
             lag,
             clock_offset_ms,
-            recovering,
-            stuck,
-            cannot_call_leader,
+            recovering: condition.recovering.contains(&node_id),
+            stuck: condition.stuck.contains(&node_id),
+            cannot_call_leader: condition.cannot_call_leader.contains(&node_id),
             lacks_cpu_time: condition.lacking_cpu_time.contains(&node_id),
             round_trip_ms: condition.round_trip_ms(node_id),
             leader_priority: condition.leader_priorities.get(&node_id).copied().unwrap_or(0),
