@@ -65,7 +65,6 @@ pub struct DevNode {
 ///
 /// # Errors
 /// One line that says what is wrong and what to do.
-#[expect(clippy::too_many_lines, reason = "one line for each part")]
 pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> anyhow::Result<DevNode> {
     // Ports are bound first: a port in use is the most common mistake, and nothing has been changed yet.
     let ports = Ports::bind(config)?;

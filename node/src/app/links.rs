@@ -108,7 +108,6 @@ fn start_cleanups(links: &LinkParts<'_>, parts: &mut IdParts<'_>, clicks: &Click
 }
 
 /// Builds the API of a node with links, and starts the workers that write them.
-#[expect(clippy::too_many_lines, reason = "one line for each part")]
 pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runtime: &Runtime) -> Api {
     let IdParts { background, registry, .. } = parts;
     let clicks = start_clicks(&links, registry, background, runtime);

@@ -48,7 +48,6 @@ impl Advice {
         Self { detail: detail.to_owned(), ..self }
     }
 
-    #[expect(clippy::too_many_lines, reason = "a table with an entry for each finding")]
     pub(super) fn about(finding: &Finding) -> Self {
         match finding {
             Finding::Database(write_blocker) => Self::about_database(write_blocker),

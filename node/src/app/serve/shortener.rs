@@ -64,7 +64,6 @@ struct Hints {
 ///
 /// # Errors
 /// One line about the dependency that rejects the node.
-#[expect(clippy::too_many_lines, reason = "one line for each part")]
 pub(super) async fn start_shortener(
     config: &Config,
     allocator: Arc<dyn Allocator>,

@@ -70,7 +70,6 @@ impl LinkForm {
     }
 
     /// The single-valued inputs, each with its field's name. A day and its time are one field.
-    #[expect(clippy::too_many_lines, reason = "it names every field, so that the compiler reports a new one")]
     fn values(&mut self) -> Vec<(&'static str, &mut String)> {
         let Self {
             url,

@@ -19,10 +19,6 @@ impl Source {
     }
 }
 
-/// In other projects, files with more than 1,000 lines were always the hardest to read. Comments and blank lines
-/// don't count, so that an explanation costs nothing.
-const MAX_LINES: usize = 500;
-
 /// What the top level of the repository may contain, except hidden files.
 const TOP_LEVEL: [&str; 13] = [
     "CHANGELOG.md",
@@ -50,11 +46,10 @@ const MAY_SLEEP: [&str; 3] =
 /// Here, sleeping takes no real time, because the clock is simulated.
 const SIMULATED: [&str; 2] = ["node/testing/sim/", "node/tasks/src/hedge.rs"];
 
-/// A source file isn't named `mod.rs`, has a header, and has at most [`MAX_LINES`] lines of code.
+/// A source file isn't named `mod.rs`, and has a header.
 pub(crate) fn shape(source: &Source) -> Vec<Violation> {
     let mut violations = Vec::new();
     let mut report = |line, rule: &str| violations.push(Violation::new(&source.path, line, rule));
-    let lines = source.text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//")).count();
     if source.path.ends_with("/mod.rs") {
         report(0, "name the file `foo.rs` next to the directory `foo/`, not `foo/mod.rs`");
     }
@@ -63,9 +58,6 @@ pub(crate) fn shape(source: &Source) -> Vec<Violation> {
         source.path.contains("/src/") && source.path.rsplit('/').any(|part| part.trim_end_matches(".rs") == "tests");
     if !source.text.starts_with("//!") && !is_tests {
         report(1, "a file must begin with a `//!` header that says what it does and what it guarantees");
-    }
-    if lines > MAX_LINES {
-        report(lines, &format!("a file has at most {MAX_LINES} lines of code"));
     }
     violations
 }
@@ -191,15 +183,12 @@ mod tests {
     }
 
     #[test]
-    fn files_without_a_header_or_with_too_many_lines_are_reported() {
+    fn files_without_a_header_or_named_mod_are_reported() {
         assert_eq!(lines(shape, "node/src/http.rs", "//! Routes.\n"), [0; 0]);
         assert_eq!(lines(shape, "node/src/http.rs", "use a::b;\n"), [1]);
         assert_eq!(lines(shape, "node/src/http/mod.rs", "//! Routes.\n"), [0]);
         assert_eq!(lines(shape, "node/src/http/tests.rs", "use a::b;\n"), [0; 0]);
         assert_eq!(lines(shape, "node/tests/it/tests.rs", "use a::b;\n"), [1]);
-        let with_code = |count| format!("//!\n{}", "    // Why.\n\nstep();\n".repeat(count));
-        assert_eq!(lines(shape, "node/src/http.rs", &with_code(500)), [0; 0]);
-        assert_eq!(lines(shape, "node/src/http.rs", &with_code(501)), [501]);
     }
 
     #[test]

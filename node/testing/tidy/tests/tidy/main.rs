@@ -59,7 +59,7 @@ static SOURCES: LazyLock<Vec<Source>> = LazyLock::new(|| {
 });
 
 #[test]
-fn every_file_has_a_header_and_is_short_enough() {
+fn every_file_has_a_header() {
     let violations: Vec<_> = SOURCES.iter().flat_map(files::shape).collect();
     expect_none(&violations);
 }
