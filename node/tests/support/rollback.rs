@@ -61,9 +61,7 @@ impl Machines {
 
     /// From the next start on, the clocks are wrong by this many seconds, such as `+60`.
     pub(crate) fn shift_clocks(&mut self, seconds: String) {
-        let library = faketime().display().to_string().leak();
-        self.trio.settings =
-            vec![("LD_PRELOAD", library), ("FAKETIME", seconds.leak()), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+        self.trio.settings = faketime::fixed(seconds.leak());
     }
 
     pub(crate) async fn cut_power(&mut self) {

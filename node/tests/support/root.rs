@@ -22,11 +22,10 @@ pub(crate) mod statistics;
 pub(crate) mod trio;
 
 pub(crate) use stint_testbed::http::{Client, Response};
-pub(crate) use stint_testbed::installed::faketime;
 pub(crate) use stint_testbed::postgres::{self, Postgres, fresh_database};
 pub(crate) use stint_testbed::redis::Redis;
 pub(crate) use stint_testbed::tcp_proxy::TcpProxy;
-pub(crate) use stint_testbed::{DEADLINE, away_from_midnight, countries, eventually, faults, free_address};
+pub(crate) use stint_testbed::{DEADLINE, away_from_midnight, countries, eventually, faketime, faults, free_address};
 
 pub(crate) use self::browser::{Browser, addresses};
 pub(crate) use self::cluster::{Cluster, SECRET, create_orders, draw, last_line};

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context as _;
+use stint_testbed::faketime;
 
 use super::Plan;
 use crate::pace::wait;
@@ -17,21 +18,17 @@ pub(super) async fn jumps(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<
     if !faults.iter().any(|(fault, _)| plan.has(fault)) {
         return Ok(());
     }
-    let Some(library) = stint_testbed::installed::find_faketime() else {
+    if stint_testbed::installed::find_faketime().is_none() {
         say("skipped: jumps of the clock, because libfaketime is not installed (`make tools`)");
         return Ok(());
-    };
+    }
     // A follower gets a clock that can be changed, and then becomes the leader.
     world.wait_until_healthy().await?;
     let seat = world.cluster.follower().await?;
     let clock = world.dir.join("clock");
     set_clock(&clock, "+0")?;
-    world.cluster.seats[seat].environment = vec![
-        ("LD_PRELOAD".to_owned(), library.display().to_string()),
-        ("FAKETIME_TIMESTAMP_FILE".to_owned(), clock.display().to_string()),
-        ("FAKETIME_NO_CACHE".to_owned(), "1".to_owned()),
-        ("FAKETIME_DONT_FAKE_MONOTONIC".to_owned(), "1".to_owned()),
-    ];
+    let environment = faketime::from_file(&clock).into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
+    world.cluster.seats[seat].environment = environment.collect();
     world.cluster.restart(seat).await?;
     for (fault, offset) in faults {
         if !plan.has(fault) {

@@ -25,11 +25,6 @@ pub fn find_faketime() -> Option<PathBuf> {
     folders.map(|folder| folder.join("libfaketimeMT.so.1")).find(|file| file.is_file())
 }
 
-/// The path of libfaketime. Panics if it isn't installed.
-pub fn faketime() -> PathBuf {
-    find_faketime().expect("libfaketime is installed: `make tools`")
-}
-
 /// A `PATH` of `first`, the directory of Postgres' programs, and this process's own `PATH`.
 pub fn path_with(first: PathBuf) -> OsString {
     std::env::join_paths([first, postgres()].into_iter().chain(path())).expect("no directory has a colon")

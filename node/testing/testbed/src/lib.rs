@@ -3,6 +3,7 @@
 
 pub mod allocator;
 pub mod countries;
+pub mod faketime;
 pub mod faults;
 pub mod http;
 pub mod installed;

@@ -61,15 +61,9 @@ fn expected(clicks: &[Click], rows: usize, name: impl Fn(usize) -> Option<String
 }
 
 async fn replay(dir: &Path, clicks: &[Click]) -> Program {
-    let (clock, library) = (dir.join("clock"), faketime());
+    let clock = dir.join("clock");
     set_clock(&clock, clicks[0].0);
-    let environment = [
-        ("LD_PRELOAD", library.to_str().unwrap()),
-        ("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap()),
-        ("FAKETIME_NO_CACHE", "1"),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-        ("TZ", "UTC"),
-    ];
+    let environment = faketime::from_file(&clock);
     let program = Program::start_with_flags(&dir.join("data"), &[], &environment).await;
     let client = program.client();
     let link = |n: usize| {

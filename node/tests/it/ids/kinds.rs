@@ -60,15 +60,8 @@ impl Dev {
     }
 
     async fn start_in(home: TempDir, flags: &[&str]) -> Self {
-        let (clock, library) = (home.path().join("clock"), faketime());
-        let environment = [
-            ("LD_PRELOAD", library.to_str().unwrap()),
-            ("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap()),
-            ("FAKETIME_NO_CACHE", "1"),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-            ("NO_FAKE_STAT", "1"),
-            ("TZ", "UTC"),
-        ];
+        let clock = home.path().join("clock");
+        let environment = faketime::from_file(&clock);
         let program = Program::start_with_flags(&home.path().join("data"), flags, &environment).await;
         Self { home, program }
     }

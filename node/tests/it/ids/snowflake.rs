@@ -25,7 +25,6 @@ use tokio::task::JoinSet;
 
 use crate::support::{DEADLINE, eventually, faketime};
 
-const CLOCK_FILE: &str = "FAKETIME_TIMESTAMP_FILE";
 /// Printed by the child at the end. Otherwise, a filter that matches no test would look like success.
 const ALL_WELL: &str = "the clock jumped, and all is well";
 
@@ -119,11 +118,7 @@ async fn run_again(clock: &Path) {
             "--nocapture",
         ])
         .env_clear()
-        .env("LD_PRELOAD", faketime())
-        .env(CLOCK_FILE, clock)
-        .env("FAKETIME_NO_CACHE", "1")
-        .env("DONT_FAKE_MONOTONIC", "1")
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
+        .envs(faketime::from_file(clock))
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output();
@@ -186,7 +181,7 @@ async fn jump(clock: &Jumping, ids: &SnowflakeIds, drawing: &Drawing) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn no_id_is_given_twice_and_nothing_hangs_while_the_wall_clock_jumps() {
-    let Some(file) = std::env::var_os(CLOCK_FILE) else {
+    let Some(file) = std::env::var_os(faketime::CLOCK_FILE) else {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("clock");
         std::fs::write(&file, "+0\n").unwrap();

@@ -188,11 +188,10 @@ async fn markup_in_referrers_user_agents_and_campaigns_does_not_reach_a_page() {
 async fn a_day_of_requests_is_counted_exactly_in_each_time_zone_although_nodes_and_redis_are_killed() {
     const TIMES: [&str; 6] = ["24 18:20", "24 22:10", "25 00:40", "25 01:40", "25 18:40", "25 23:10"];
     let fleet = Fleet::without_nodes(FleetOptions { source: "postgres", replicas: 0, ..FleetOptions::default() }).await;
-    let (library, mut counted) = (faketime().display().to_string(), 0);
+    let mut counted = 0;
     for (visits, time) in (1..).zip(TIMES) {
         let now = format!("@2026-10-{time}:00");
-        let clock =
-            [("LD_PRELOAD", &*library), ("FAKETIME", &now), ("TZ", "UTC"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+        let clock = faketime::fixed(&now);
         let node = fleet.serve(visits, &[&clock[..], &[("STINT_IDS__SOURCE", "postgres")]].concat()).await;
         let (client, alias) = (node.client(), format!("sale-{visits}"));
         create_eventually(&client, &json!({ "url": "https://example.com/", "alias": alias })).await;
@@ -215,7 +214,7 @@ async fn a_day_of_requests_is_counted_exactly_in_each_time_zone_although_nodes_a
             fleet.redis.launch();
         }
     }
-    let now = [("LD_PRELOAD", &*library), ("FAKETIME", "@2026-10-27 12:00:00"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+    let now = faketime::fixed("@2026-10-27 12:00:00");
     let node = fleet.serve(9, &[&now[..], &[("STINT_IDS__SOURCE", "postgres")]].concat()).await;
     // The hours of Sunday that have visits, and how many. In Berlin, there are two hours that begin at 2 o'clock.
     for (zone, hours) in [

@@ -8,13 +8,8 @@ use crate::support::fleet::{Fleet, FleetOptions, create, followed, ready, report
 use crate::support::{Program, away_from_midnight, eventually, faketime};
 
 async fn with_clock(fleet: &Fleet, offset: &str) -> Program {
-    let library = faketime();
-    let clock = [
-        ("LD_PRELOAD", library.to_str().unwrap()),
-        ("FAKETIME", offset),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-        ("STINT_IDS__SOURCE", "postgres"),
-    ];
+    let mut clock = faketime::fixed(offset);
+    clock.push(("STINT_IDS__SOURCE", "postgres"));
     let node = fleet.serve(9, &clock).await;
     ready(&node).await;
     node
@@ -57,11 +52,8 @@ async fn nodes_whose_clocks_are_years_wrong_delete_only_what_has_really_expired(
 #[tokio::test]
 async fn stint_dev_keeps_its_bin_for_a_day_after_the_clock_has_jumped() {
     let dir = tempfile::tempdir().unwrap();
-    let (data, library) = (dir.path().join("data"), faketime().display().to_string());
-    let start = async |offset| {
-        let clock = [("LD_PRELOAD", &*library), ("FAKETIME", offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
-        Program::start_with_flags(&data, &[], &clock).await
-    };
+    let data = dir.path().join("data");
+    let start = async |offset| Program::start_with_flags(&data, &[], &faketime::fixed(offset)).await;
     let is_in_bin = async |node: &Program| node.client().get("/api/v1/bin").await.text().contains("in-bin");
     let node = start("+0").await;
     node.client().create(&json!({ "url": "https://example.com/", "alias": "in-bin" })).await;

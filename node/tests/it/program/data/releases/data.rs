@@ -88,10 +88,9 @@ async fn open_fleet(release: &Path) {
         ("STINT_CLICKS__KEEP_DAYS", KEEP_DAYS),
     ];
     // The data is a copy, so worker leases begin a minute after the start. A clock that is ahead needn't wait for that.
-    let library = crate::support::faketime().display().to_string();
-    let ahead = [("LD_PRELOAD", library.as_str()), ("FAKETIME", "+60"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+    let ahead = crate::support::faketime::fixed("+60");
     let check_node = async |(number, source)| {
-        let settings = [&settings[..], if source == "snowflake" { &ahead } else { &[] }].concat();
+        let settings = [&settings[..], if source == "snowflake" { &ahead[..] } else { &[] }].concat();
         let node = cluster.serve_links_with(&["--ids", source], number, &settings).await;
         ready(&node).await;
         if number == 1 {
