@@ -6,6 +6,7 @@
 mod browser;
 mod chromium;
 mod dashboards;
+mod demo;
 mod https;
 mod id_clients;
 mod id_faults;

@@ -185,12 +185,3 @@ async fn the_members_end_when_the_demo_is_killed() {
     demo.child.kill().await.unwrap();
     eventually("the end of the members", || std::future::ready(!demo.has_members())).await;
 }
-
-/// As with `docker exec` or `unshare`, the process group has no number in the demo's PID namespace.
-#[tokio::test]
-async fn the_demo_runs_in_a_pid_namespace_of_its_own() {
-    let mut unshare = Command::new("unshare");
-    unshare.args(["--user", "--map-root-user", "--pid", "--kill-child", env!("CARGO_BIN_EXE_stint"), "demo"]);
-    let mut demo = Demo::start_with(unshare.kill_on_drop(true)).await;
-    demo.line_with("kill -9").await;
-}
