@@ -112,7 +112,7 @@ pub(super) enum NoBlock {
 #[derive(Clone, Debug)]
 pub(super) enum Ended {
     Refused(Refusal),
-    /// The namespace is retired, or was lost in a restore from backup. The pool is closed, and its refill task ends.
+    /// The namespace is retired, or was lost in a restore from backup. The buffer is abandoned.
     Gone(Refusal),
     Exhausted,
     LaneTaken,

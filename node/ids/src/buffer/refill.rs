@@ -89,7 +89,7 @@ impl Refill {
     /// - **Refused earlier** (only `refused` is set). It asks again only when a draw wakes it, or the source has IDs
     ///   again. A block is still due, so asking on a timer would keep adding entries to the Raft log.
     /// - **Ended** (`ended` is permanent). It never asks again, but the reserved IDs can still be drawn.
-    /// - **Gone** ([`Ended::Gone`]). It ends as if the node had stopped, and gives up the reserved IDs.
+    /// - **Gone** ([`Ended::Gone`]). It abandons the buffer, so that the next request looks the namespace up again.
     pub(super) async fn run(mut self) {
         let buffer = Arc::clone(&self.buffer);
         // Whether the last request for a block was refused.
@@ -104,6 +104,8 @@ impl Refill {
             if self.wants_block() && buffer.arrivals.borrow().ended.is_none() && may_ask {
                 let filled = self.fill(refused).await;
                 if matches!(buffer.arrivals.borrow().ended, Some(Ended::Gone(_))) {
+                    // This also cancels the task's token. A task that ends without that stops the whole node.
+                    buffer.abandon();
                     break;
                 }
                 if !filled && !refused {
@@ -146,7 +148,7 @@ impl Refill {
         // Close the pool before reading how far its blocks were used. Otherwise a late draw could issue an ID that the
         // report calls unused.
         buffer.pool.close();
-        if buffer.is_abandoned() || !self.stop.is_cancelled() {
+        if buffer.is_abandoned() {
             // Otherwise, the last values would keep an alert firing.
             buffer.metrics.forget_headroom(&buffer.namespace);
         }

@@ -165,3 +165,20 @@ async fn a_draw_waits_as_long_as_its_block_is_held_back_but_not_for_allocators_t
     let answer = issue(&node, 50_000).await;
     assert_matches!(answer, Err(IdError::Stalled { .. }));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_that_is_gone_when_the_next_block_is_due_does_not_stop_the_node() {
+    let orders = name("orders");
+    for refusal in [Refusal::Retired(orders.clone()), Refusal::UnknownNamespace(orders.clone())] {
+        let rig = Rig::new();
+        rig.create_with(orders.clone(), quota(None));
+        let node = rig.node();
+        node.draw().await.unwrap();
+        assert_eq!(issue(&node, 1).await.unwrap(), [(0, 1)]);
+        rig.allocator.fail_next([Trouble::Refused(refusal)]);
+        assert_eq!(issue(&node, 60).await.unwrap(), [(1, 61)], "these are reserved, and the next block is due");
+        let failure = tokio::time::timeout(PATIENCE, node.tasks.failed()).await;
+        assert!(failure.is_err(), "a task counts as failed");
+        assert_eq!(issue(&node, 1).await.unwrap(), [(100, 101)], "the namespace is back, with a new block");
+    }
+}
