@@ -175,8 +175,14 @@ impl RaftIds {
             Some(issuer) => return Ok(issuer),
             None => {}
         }
-        let report = Box::pin(self.context.find_or_begin(namespace)).await?;
-        self.start_issuer(report)
+        loop {
+            let recoveries = self.context.allocator.recoveries();
+            let report = Box::pin(self.context.find_or_begin(namespace)).await?;
+            // Otherwise, the report may be from before the loss.
+            if recoveries == self.context.allocator.recoveries() {
+                return self.start_issuer(report, recoveries);
+            }
+        }
     }
 
     /// Drops the issuer if `error` says that the allocators lost the namespace in a restore from backup, and returns a
@@ -195,13 +201,15 @@ impl RaftIds {
 
     /// Starts the issuer of a namespace that was just looked up, unless it has one. No lock is held during a lookup, so
     /// several first requests can get here, and they must share one issuer instead of each reserving blocks.
-    fn start_issuer(&self, report: NamespaceReport) -> Result<Arc<Issuer>, IdError> {
+    fn start_issuer(&self, report: NamespaceReport, recoveries: u64) -> Result<Arc<Issuer>, IdError> {
         if report.retired {
             return Err(IdError::Refused(Refusal::Retired(report.status.name)));
         }
         Ok(match self.others.write().entry(report.status.name.clone()) {
             Entry::Occupied(started) => Arc::clone(started.get()),
-            Entry::Vacant(place) => Arc::clone(place.insert(Arc::new(Issuer::start(report, &self.context)?))),
+            Entry::Vacant(place) => {
+                Arc::clone(place.insert(Arc::new(Issuer::start(report, recoveries, &self.context)?)))
+            }
         })
     }
 }
@@ -327,8 +335,12 @@ impl NamespaceSource for RaftIds {
 
     async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError> {
         let is_started = self.others.read().contains_key(namespace);
-        if !is_started && let Found::Namespace(report) = self.context.find(namespace).await? {
-            self.start_issuer(*report)?;
+        let recoveries = self.context.allocator.recoveries();
+        if !is_started
+            && let Found::Namespace(report) = self.context.find(namespace).await?
+            && recoveries == self.context.allocator.recoveries()
+        {
+            self.start_issuer(*report, recoveries)?;
         }
         Ok(())
     }

@@ -43,7 +43,8 @@ pub(super) struct Issuer {
     pub(super) label: NamespaceName,
     /// Whether the namespace could still take a seed when this issuer started.
     was_seedable: bool,
-    /// [`Allocator::recoveries`](stint_model::ports::coordination::Allocator::recoveries) when this issuer started.
+    /// [`Allocator::recoveries`](stint_model::ports::coordination::Allocator::recoveries) before the lookup of the
+    /// namespace.
     recoveries: u64,
     /// Whether the namespace is listed in `ids.warm`.
     is_warm: AtomicBool,
@@ -68,8 +69,7 @@ type LazyBuffer = LazyLock<Arc<IdBuffer>, Box<dyn FnOnce() -> Arc<IdBuffer> + Se
 impl Issuer {
     /// Starts to reserve the namespace's counters, unless it is ordered. If the namespace can still take a seed, that
     /// is put off until a draw or [`Self::warm_up`], because a block would make it count as used (see `seeds`).
-    pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
-        let recoveries = context.allocator.recoveries();
+    pub(super) fn start(report: NamespaceReport, recoveries: u64, context: &Arc<Context>) -> Result<Self, IdError> {
         let was_seedable = takes_seed(&report);
         let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
         let name = status.name.clone();
@@ -140,10 +140,13 @@ impl Issuer {
         }
     }
 
-    /// Whether the issuer's blocks must not be used: it was dropped, or may have requested them before a recovery.
+    /// Whether the issuer must not be used: its blocks were dropped, or the allocators have recovered from a loss.
+    ///
+    /// A recovery also outdates an issuer that has no blocks. The loss may have included the namespace, and an operator
+    /// may have created it again with another start. The old settings would then turn counters into other nodes' IDs.
     pub(super) fn is_outdated(&self) -> bool {
-        let has_recovered = || self.recoveries != self.direct.context.allocator.recoveries();
-        self.buffer().is_some_and(|buffer| buffer.is_abandoned() || has_recovered())
+        let has_recovered = self.recoveries != self.direct.context.allocator.recoveries();
+        has_recovered || self.buffer().is_some_and(|buffer| buffer.is_abandoned())
     }
 
     /// Whether the issuer has a counter below `floor`, or may have requested one.

@@ -29,12 +29,13 @@ impl RaftIds {
         if self.others.read().get(name).is_some_and(|issuer| !issuer.may_take_seed()) {
             return Ok(());
         }
+        let recoveries = self.context.allocator.recoveries();
         let found = self.context.find_current(name).await?;
         let (spec, floor, is_paused) = match found {
             Found::Namespace(ref report) if takes_seed(report) && !report.retired => {
                 (report.status.spec, report.status.floor, report.paused)
             }
-            Found::Namespace(report) => return self.start_issuer(*report).map(drop),
+            Found::Namespace(report) => return self.start_issuer(*report, recoveries).map(drop),
             Found::Pattern(ref pattern) => (pattern.spec, pattern.floor, pattern.paused),
         };
         let too_high = |most_skipped| IdError::SeedTooHigh { namespace: name.clone(), seed, most_skipped };

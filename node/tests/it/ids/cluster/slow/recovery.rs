@@ -252,3 +252,24 @@ async fn an_import_is_rehearsed_without_a_group_and_notices_an_old_one_with_anot
     }
     last_line(&new.command(&["import", &file]).await, 0);
 }
+
+#[tokio::test]
+async fn nodes_that_outlive_a_restore_use_the_new_start_of_a_namespace_that_was_created_again() {
+    let mut cluster = Cluster::of(1).start_all().await;
+    let nodes = [cluster.serve(1, &[]).await, cluster.serve(2, &[]).await];
+    let create = async |start: u64| {
+        let command = format!("namespaces create orders --ordered --stride 8 --remainder 1 --start {start}");
+        eventually("the namespace is created", || async { stint(&nodes[1], &command).await.status.success() }).await;
+    };
+    back_up(&cluster, 1).await;
+    create(1).await;
+    assert_eq!(next(&nodes[0]).await, 1);
+    cluster.take(1).kill().await;
+    restore(&cluster, 1).await;
+    let _cluster = cluster.start_all().await;
+    create(9).await;
+    // A node that learns of the recovery with its answer drops that ID, so there may be a gap.
+    let ids = [next(&nodes[1]).await, next(&nodes[0]).await, next(&nodes[1]).await];
+    assert!(ids.is_sorted_by(|earlier, later| earlier < later), "{ids:?}");
+    assert_eq!(ids.map(|id| id % 8), [1; 3]);
+}
