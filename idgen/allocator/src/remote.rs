@@ -54,7 +54,6 @@ use crate::ports::coordination::{
 };
 use crate::ports::error_chain::Chain;
 use crate::witnesses::{Seal, Tokens};
-use crate::write_probe::NO_CHANGE;
 
 /// How long to look for a member that answers a question about the group's state.
 const STATUS_PATIENCE: Duration = Duration::from_millis(1_500);
@@ -192,6 +191,11 @@ impl RemoteAllocator {
         serde_json::from_slice(&self.ask(path, question, self.status_patience()).await?).map_err(unreadable)
     }
 
+    /// Tries once to get the leader's progress.
+    async fn learn_progress(&self) {
+        let _ = self.ask(path::LEADER, Bytes::new(), ATTEMPT_TIMEOUT).await;
+    }
+
     fn status_patience(&self) -> Duration {
         self.patience.min(self.round_trip.scale(STATUS_PATIENCE))
     }
@@ -267,11 +271,6 @@ impl Allocator for RemoteAllocator {
         if !matches!(command, Command::RaiseTimeline { .. }) {
             self.await_release().await?;
         }
-        // A retry can return a block from before a recovery. If that answer had the first progress that this client
-        // sees, the recovery wouldn't count as a new one, and the block would be used.
-        if matches!(command, Command::Grant { .. } | Command::GrantScrambled { .. }) && self.seen.progress().is_none() {
-            self.submit(NO_CHANGE).await?;
-        }
         let answer = self.ask_with(Retry::of(&command), path::SUBMIT, command.encode().into(), self.patience).await?;
         Reply::decode(&answer).map_err(unreadable)
     }
@@ -282,8 +281,8 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn replace(&self, old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
-        // This learns the leader's progress. With an outdated one, the first attempt would be refused.
-        let _ = self.ask(path::LEADER, Bytes::new(), ATTEMPT_TIMEOUT).await;
+        // With an outdated progress, the first attempt would be refused.
+        self.learn_progress().await;
         let answer = self.ask(path::REPLACE, encoded(&Replacement { old, new }), self.patience).await?;
         Reply::decode(&answer).map_err(unreadable)
     }
@@ -307,6 +306,11 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        // A request for IDs follows this lookup. If its answer had the first progress, that could count as a recovery
+        // (see `Seen::replace`), and the IDs would become a gap.
+        if self.seen.progress().is_none() {
+            self.learn_progress().await;
+        }
         self.query(path::NAMESPACE, encoded(name)).await
     }
 

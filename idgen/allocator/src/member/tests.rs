@@ -7,6 +7,7 @@ mod questions;
 mod settings;
 mod silence;
 mod windows;
+mod witnesses;
 
 use std::assert_matches;
 use std::collections::BTreeSet;

@@ -52,8 +52,17 @@ impl Seen {
         }
     }
 
+    /// Counts a recovery if `new` names another one than the known progress.
+    ///
+    /// The first progress counts too if the group has ever recovered, because the client can't tell when that was. A
+    /// request for IDs can share its log entry with a recovery, and a retry can return a block from before one. Such
+    /// an answer names the recovery, although its IDs may be repeated ones.
     fn replace(&self, progress: &mut Option<Progress>, new: Progress) {
-        if progress.is_some_and(|known| known.compare_recoveries(&new).is_ne()) {
+        let is_news = match progress {
+            Some(known) => known.compare_recoveries(&new).is_ne(),
+            None => new.position.restored_at_ms > 0,
+        };
+        if is_news {
             self.recoveries.fetch_add(1, Ordering::Release);
         }
         *progress = Some(new);
