@@ -90,6 +90,7 @@ impl Group {
         if hello.bootstrapping.is_some() {
             return Err(refused(format!("node {node_id} is founding a cluster: start it without --bootstrap")));
         }
+        self.check_number(node_id)?;
         let known = self.member(node_id);
         if let Some(known) = known.filter(|known| known.incarnation != hello.incarnation) {
             return Err(refused(format!(
@@ -103,6 +104,24 @@ impl Group {
                 Err(refused(format!("the node at {address} belongs to cluster {other}")))
             }
             // The node may have joined in an earlier attempt that was interrupted.
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses a number below all earlier ones. The key of the witness tokens is the incarnation of the member with the
+    /// lowest number, so such a member would change the key, and no token from before would reveal a rollback.
+    fn check_number(&self, node_id: NodeId) -> Result<(), MemberError> {
+        let used: BTreeSet<NodeId> = self.state.read(|replica| {
+            let recorded = replica.state.members().map(|(number, _)| number);
+            let current = replica.membership.nodes().map(|(&number, _)| number);
+            recorded.chain(current).collect()
+        });
+        match used.first().zip(used.last()) {
+            Some((&lowest, &highest)) if node_id < lowest => Err(refused(format!(
+                "the number {node_id} is lower than that of every earlier member: start the node with an empty data \
+                 directory and a higher number, such as {}",
+                highest.saturating_add(1)
+            ))),
             _ => Ok(()),
         }
     }

@@ -210,3 +210,23 @@ async fn refused(cluster: &Cluster, arguments: &[&str]) -> String {
 async fn status_table(cluster: &Cluster) -> String {
     String::from_utf8(cluster.command(&["status"]).await.stdout).unwrap()
 }
+
+/// The key of the witness tokens is the identity of the member with the lowest number.
+#[tokio::test]
+async fn a_new_member_cannot_have_a_lower_number_than_all_earlier_ones() {
+    let mut cluster = Cluster::of(0);
+    let founder = crate::support::free_address();
+    cluster.addresses.insert(5, founder.clone());
+    cluster.start(5, &["--bootstrap", "--peers", &format!("5={founder}")]).await;
+    cluster.wait_for_leader().await;
+    for newcomer in [4, 6] {
+        cluster.start(newcomer, &[]).await;
+    }
+    let add = async |number: u64| cluster.command(&["add", &format!("{number}={}", cluster.addresses[&number])]).await;
+    let refusal = last_line(&add(4).await, 1);
+    assert!(refusal.contains("lower than that of every earlier member"), "{refusal}");
+    assert!(refusal.contains("such as 6"), "{refusal}");
+    assert!(add(6).await.status.success());
+    assert!(cluster.command(&["remove", "5"]).await.status.success());
+    assert!(last_line(&add(4).await, 1).contains("such as 7"));
+}
