@@ -50,7 +50,14 @@ pub struct StateMachine {
     recent_entries: Arc<Mutex<RecentEntries>>,
     /// A copy of [`State::generation`] that needs no lock.
     generation: Arc<AtomicU64>,
-    snapshots: Arc<dyn SnapshotStore>,
+    snapshots: Arc<Snapshots>,
+}
+
+/// The store of snapshots, and the last entry of the snapshot that this process has saved there.
+#[derive(Debug)]
+struct Snapshots {
+    store: Arc<dyn SnapshotStore>,
+    saved: tokio::sync::Mutex<Option<LogId>>,
 }
 
 /// The state, and the last log entry that it contains.
@@ -74,7 +81,7 @@ pub struct Replica {
 pub struct SnapshotBuilder {
     meta: SnapshotMeta,
     state: Vec<u8>,
-    snapshots: Arc<dyn SnapshotStore>,
+    snapshots: Arc<Snapshots>,
 }
 
 impl StateMachine {
@@ -93,7 +100,7 @@ impl StateMachine {
             audit,
             recent_entries: Arc::default(),
             generation: Arc::default(),
-            snapshots,
+            snapshots: Arc::new(Snapshots { store: snapshots, saved: tokio::sync::Mutex::default() }),
         };
         machine.remember_last_entry();
         Ok(machine)
@@ -133,6 +140,22 @@ impl StateMachine {
     /// Reads the state of this member, which may be behind the leader's.
     pub fn read<T>(&self, read: impl FnOnce(&Replica) -> T) -> T {
         read(&self.replica.lock())
+    }
+}
+
+impl Snapshots {
+    /// Saves a snapshot, unless a newer one was saved.
+    ///
+    /// openraft builds snapshots in a task of its own. Meanwhile, the member can install a newer snapshot from the
+    /// leader, and delete the log up to it. If the older snapshot then replaced it, the entries between the two would
+    /// be missing, and the member couldn't start again.
+    async fn save(&self, meta: &SnapshotMeta, state: Vec<u8>) -> io::Result<()> {
+        let mut saved = self.saved.lock().await;
+        if meta.last_log_id >= *saved {
+            self.store.save(meta, state).await?;
+            *saved = meta.last_log_id;
+        }
+        Ok(())
     }
 }
 
@@ -220,7 +243,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        Ok(self.snapshots.load()?.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
+        Ok(self.snapshots.store.load()?.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }
 }
 

@@ -73,3 +73,19 @@ async fn applying_an_entry_uses_only_its_own_timestamp() {
     apply(&mut other, 1, create_links()).await;
     assert_eq!(state.read(|replica| replica.state.encode()), other.read(|replica| replica.state.encode()));
 }
+
+#[tokio::test]
+async fn a_snapshot_that_is_built_late_does_not_replace_a_newer_one_from_the_leader() {
+    let mut leader = replica();
+    let mut follower = replica();
+    for member in [&mut leader, &mut follower] {
+        apply(member, 1, create_links()).await;
+    }
+    let mut own = follower.get_snapshot_builder().await;
+    apply(&mut leader, 2, grant(7, 1)).await;
+    let newer = leader.get_snapshot_builder().await.build_snapshot().await.unwrap();
+    follower.install_snapshot(&newer.meta, newer.snapshot).await.unwrap();
+    own.build_snapshot().await.unwrap();
+    let stored = follower.get_current_snapshot().await.unwrap().unwrap();
+    assert_eq!(stored.meta.last_log_id, Some(log_id(1, 2)));
+}
