@@ -23,12 +23,15 @@ pub use self::errors::{CoordinationError, MemberError, NoAllocators};
 pub use self::export::{ExportNotes, GroupExport};
 use self::status::left;
 pub use self::status::{Activity, ClusterStatus, MemberStatus, NamespaceStatus, WindowStatus};
-pub use self::witnesses::{Presented, WITNESS, Witnesses};
+pub use self::witnesses::{NO_VALID_KEY, NoWitnesses, Presented, WITNESS, Witnesses};
 
 /// Audit records in the order in which they are committed. An error ends the stream.
 pub type AuditStream = BoxStream<'static, Result<AuditRecord, CoordinationError>>;
 
 /// The replicated allocator. It holds the only state on which all nodes must agree.
+///
+/// The methods on which unique IDs depend have no default. A wrapper that forgot to forward one would otherwise turn a
+/// guard off without notice.
 #[async_trait]
 pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// The random identity of the allocators' group, 32 hexadecimal digits. It is `None` until any other method has
@@ -37,38 +40,26 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
 
     /// The highest Postgres timeline (failover epoch), as of the last response from an allocator. It is 0 if none is
     /// known.
-    fn known_timeline(&self) -> u64 {
-        0
-    }
+    fn known_timeline(&self) -> u64;
 
     /// A number that changes when this client learns that the group has recovered from a loss. A block that was
     /// requested before that may have been granted twice. This is cheap enough to be read for each ID.
-    fn recoveries(&self) -> u64 {
-        0
-    }
+    fn recoveries(&self) -> u64;
 
     /// Something that checks and issues this group's tokens, and remembers what the leader has said about them.
-    fn witnesses(self: Arc<Self>) -> Arc<dyn Witnesses> {
-        Arc::new(witnesses::NoWitnesses)
-    }
+    fn witnesses(self: Arc<Self>) -> Arc<dyn Witnesses>;
 
     /// Makes commands wait until the guard is dropped, so that a stored token can be checked first. It works once.
-    fn hold_commands(&self) -> Option<DropGuard> {
-        None
-    }
+    fn hold_commands(&self) -> Option<DropGuard>;
 
     /// [`RevokedFloors::changes`], as of the last response from the leader.
-    fn revocations(&self) -> u64 {
-        0
-    }
+    fn revocations(&self) -> u64;
 
     /// The floors below which nodes must drop their IDs, as known to the member that responds.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
-    async fn revoked_floors(&self) -> Result<RevokedFloors, CoordinationError> {
-        Ok(RevokedFloors::default())
-    }
+    async fn revoked_floors(&self) -> Result<RevokedFloors, CoordinationError>;
 
     /// Replicates and applies a command. `Ok` means that it was committed, even if the reply is [`Reply::Refused`]. The
     /// IDs of a [`Command::Take`] may have been committed in advance.
@@ -88,9 +79,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     ///
     /// # Errors
     /// [`CoordinationError`]
-    async fn replace(&self, _old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
-        self.submit(new.into()).await
-    }
+    async fn replace(&self, old: Setting, new: Setting) -> Result<Reply, CoordinationError>;
 
     /// The state of the cluster, as known to the member that responds.
     ///
@@ -137,9 +126,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     ///
     /// # Errors
     /// [`CoordinationError`] unless a leader responds whom a majority still follows.
-    async fn current_namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
-        self.namespace(name).await
-    }
+    async fn current_namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError>;
 
     /// The pattern, such as `tickets.*`, that matches this name, as known to the member that responds, whether the
     /// namespace exists or not.

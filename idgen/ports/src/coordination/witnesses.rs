@@ -10,6 +10,9 @@ use super::CoordinationError;
 /// The header with tokens, separated by commas, in requests for IDs and in their answers.
 pub const WITNESS: HeaderName = HeaderName::from_static("stint-witness");
 
+/// What the log and the status name in place of an API key, if a caller without a valid one has revealed a rollback.
+pub const NO_VALID_KEY: &str = "no valid API key";
+
 /// The tokens of one request that this node's own token doesn't replace.
 #[derive(Debug, Default)]
 pub struct Presented {
@@ -36,6 +39,10 @@ pub trait Witnesses: Send + Sync + Debug {
         Ok(())
     }
 
+    /// Lets the leader check the tokens of a request that is refused for its API key, which a rollback may have undone.
+    /// They count only if they are from an outage of all members, and cause at most one recovery.
+    async fn check_without_key(&self, _headers: &HeaderMap) {}
+
     /// The value of [`WITNESS`] for an answer. Call this after the IDs were drawn, so that it covers them.
     fn answer(&self, _presented: &Presented) -> Option<HeaderValue> {
         None
@@ -47,8 +54,9 @@ pub trait Witnesses: Send + Sync + Debug {
     }
 }
 
+/// For an allocator that issues no tokens.
 #[derive(Debug)]
-pub(super) struct NoWitnesses;
+pub struct NoWitnesses;
 
 impl Witnesses for NoWitnesses {}
 

@@ -3,6 +3,7 @@
 
 pub mod allocator;
 pub mod countries;
+pub mod fake_allocator;
 pub mod faketime;
 pub mod faults;
 pub mod http;

@@ -49,6 +49,8 @@ struct Drawing {
 
 #[async_trait]
 impl Allocator for SteadyAllocator {
+    stint_testbed::allocator_without_losses!();
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         Some("one".into())
     }

@@ -106,6 +106,8 @@ impl TestAllocator {
 
 #[async_trait]
 impl Allocator for TestAllocator {
+    stint_testbed::allocator_without_losses!();
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         Some(SOURCE.into())
     }

@@ -20,6 +20,8 @@ struct FixedAllocator {
 
 #[async_trait]
 impl Allocator for FixedAllocator {
+    stint_testbed::allocator_without_losses!();
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         None
     }

@@ -17,6 +17,8 @@ struct Group(&'static str);
 
 #[async_trait]
 impl Allocator for Group {
+    stint_testbed::allocator_without_losses!();
+
     /// The identity is unknown, because no allocator has responded yet.
     fn cluster_id(&self) -> Option<Arc<str>> {
         None

@@ -62,6 +62,8 @@ impl CuttableAllocator {
 
 #[async_trait]
 impl Allocator for CuttableAllocator {
+    stint_testbed::allocator_without_losses!();
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         self.group.cluster_id()
     }

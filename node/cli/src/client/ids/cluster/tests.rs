@@ -26,6 +26,8 @@ fn unavailable<T>() -> Result<T, CoordinationError> {
 
 #[async_trait]
 impl Allocator for Group {
+    stint_testbed::allocator_without_losses!();
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         None
     }

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, RevokedFloors, Setting};
 use stint_model::ports::coordination::{
-    Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError,
+    Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceReport, Witnesses,
 };
+use tokio_util::sync::DropGuard;
 
 use crate::history::{Event, History};
 
@@ -22,6 +23,38 @@ pub(super) struct RecordingAllocator {
 impl Allocator for RecordingAllocator {
     fn cluster_id(&self) -> Option<Arc<str>> {
         self.allocator.cluster_id()
+    }
+
+    fn known_timeline(&self) -> u64 {
+        self.allocator.known_timeline()
+    }
+
+    fn recoveries(&self) -> u64 {
+        self.allocator.recoveries()
+    }
+
+    fn witnesses(self: Arc<Self>) -> Arc<dyn Witnesses> {
+        Arc::clone(&self.allocator).witnesses()
+    }
+
+    fn hold_commands(&self) -> Option<DropGuard> {
+        self.allocator.hold_commands()
+    }
+
+    fn revocations(&self) -> u64 {
+        self.allocator.revocations()
+    }
+
+    async fn revoked_floors(&self) -> Result<RevokedFloors, CoordinationError> {
+        self.allocator.revoked_floors().await
+    }
+
+    async fn replace(&self, old: Setting, new: Setting) -> Result<Reply, CoordinationError> {
+        self.allocator.replace(old, new).await
+    }
+
+    async fn current_namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        self.allocator.current_namespace(name).await
     }
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {

@@ -42,6 +42,8 @@ impl Audited {
 
 #[async_trait]
 impl Allocator for Audited {
+    stint_testbed::allocator_without_losses!();
+
     fn cluster_id(&self) -> Option<Arc<str>> {
         None
     }
