@@ -14,7 +14,7 @@ use std::fmt::Write as _;
 
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::State;
+use stint_idgen::allocator::{Loss, State};
 
 use crate::types::LogId;
 
@@ -132,6 +132,23 @@ impl RecentEntries {
 
     pub(crate) fn last(&self) -> Option<Position> {
         self.positions.back().copied()
+    }
+
+    /// Whether `seen`, which is from before the last recovery, proves a longer loss than that recovery has covered.
+    ///
+    /// A recovery skips for the time between the start of the loss and the group's time. If the clocks went back with
+    /// the disks, the lost history may have gone on for much longer. Then it has entries that are later than the
+    /// recovery. The largest skip covers those too, so this can lead to only one further recovery.
+    pub(crate) fn has_skipped_too_little_for(&self, seen: Progress) -> bool {
+        let Some(own) = self.progress else { return false };
+        let recovered_at_ms = own.position.restored_at_ms;
+        let skipped_since = own.generation.unwrap_or(0).saturating_sub(seen.generation.unwrap_or(0));
+        if seen.position.clock_ms <= recovered_at_ms || skipped_since >= Loss::Unknown.skipped_ids(recovered_at_ms) {
+            return false;
+        }
+        // A rehearsal's copy has later entries too, but after a recovery of its own, which this log never had.
+        let has_same_past = |applied: &Position| applied.restored_at_ms == seen.position.restored_at_ms;
+        self.lacks_since_ms(seen.position).is_some() && self.positions.iter().any(has_same_past)
     }
 
     /// Detects a rollback. If the log is known to lack the entry that a node has `seen`, returns when the loss began:

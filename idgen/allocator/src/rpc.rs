@@ -48,6 +48,7 @@ pub(crate) mod path {
     pub(crate) const EXPORT: &str = "/allocator/export";
     pub(crate) const FLOORS: &str = "/allocator/floors";
     pub(crate) const WITNESS: &str = "/allocator/witness";
+    pub(crate) const WITNESS_WITHOUT_KEY: &str = "/allocator/witness-without-key";
     // Older members ignore the part after the `?`, and answer the plain call.
     pub(crate) const CURRENT_NAMESPACE: &str = "/allocator/namespace?current";
     pub(crate) const EXPORT_WITH_NOTES: &str = "/allocator/export?notes";

@@ -62,6 +62,9 @@ pub(crate) trait Contact: Allocator {
 
     /// Asks the leader. Afterwards, the known progress includes a recovery that this has caused.
     async fn verify(&self, progress: Progress, api_key: Option<&str>) -> Result<Verdict, CoordinationError>;
+
+    /// Like [`Self::verify`], for a caller without a valid API key, whom the leader trusts less.
+    async fn verify_without_key(&self, progress: Progress) -> Result<(), CoordinationError>;
 }
 
 #[derive(Debug)]
@@ -73,12 +76,19 @@ pub(crate) struct Tokens<C> {
     verdicts: Mutex<BTreeMap<u64, u64>>,
     /// Lets one request at a time ask the leader, because after an election all callers bring the same run.
     asking: tokio::sync::Mutex<()>,
+    /// The same for callers without a valid API key, so that they can't delay the others.
+    asking_without_key: tokio::sync::Mutex<()>,
 }
 
 impl<C: Contact> Tokens<C> {
     pub(crate) fn of(contact: Arc<C>) -> Arc<dyn Witnesses> {
-        let (own, verdicts, asking) = Default::default();
-        Arc::new(Self { contact, own, verdicts, asking })
+        Arc::new(Self {
+            contact,
+            own: Mutex::default(),
+            verdicts: Mutex::default(),
+            asking: tokio::sync::Mutex::default(),
+            asking_without_key: tokio::sync::Mutex::default(),
+        })
     }
 
     /// Whether the token's progress proves nothing that the leader won't learn from this node anyway.
@@ -88,8 +98,23 @@ impl<C: Contact> Tokens<C> {
             let token = Progress { revocations: known.revocations, ..token };
             return token <= known || self.contact.advance(token);
         }
-        token.generation < known.generation
-            || self.verdicts.lock().get(&token.run).is_some_and(|index| token.position.index <= *index)
+        self.is_settled(token, known)
+    }
+
+    /// Whether a recovery or the leader's verdict has dealt with a token of another run than the `known` one.
+    fn is_settled(&self, token: Progress, known: Progress) -> bool {
+        // If the clocks were rolled back too, a lost entry can be later than the recovery, which may not cover it.
+        let precedes_recovery =
+            token.generation < known.generation && token.position.clock_ms <= known.position.restored_at_ms;
+        precedes_recovery || self.verdicts.lock().get(&token.run).is_some_and(|index| token.position.index <= *index)
+    }
+
+    /// The tokens of a request, except a line that is only this node's own token.
+    fn texts_in<'a>(&self, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
+        let is_own = |line: &HeaderValue| self.own.lock().as_ref().is_some_and(|(_, own)| own == line);
+        let lines = headers.get_all(WITNESS).iter().filter(move |line| !is_own(line));
+        let texts = lines.filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(','));
+        texts.take(MAX_PRESENTED).map(str::trim)
     }
 
     /// Sorts one token into `presented`, and returns its progress if the leader must check that.
@@ -149,10 +174,8 @@ impl<C: Contact> Tokens<C> {
 impl<C: Contact> Witnesses for Tokens<C> {
     fn examine(&self, headers: &HeaderMap) -> Presented {
         let mut presented = Presented::default();
-        let is_own = |line: &HeaderValue| self.own.lock().as_ref().is_some_and(|(_, own)| own == line);
-        let lines = headers.get_all(WITNESS).iter().filter(|line| !is_own(line)).filter_map(|line| line.to_str().ok());
-        for text in lines.flat_map(|line| line.split(',')).take(MAX_PRESENTED) {
-            self.sort(text.trim(), &mut presented);
+        for text in self.texts_in(headers) {
+            self.sort(text, &mut presented);
         }
         presented
     }
@@ -173,26 +196,77 @@ impl<C: Contact> Witnesses for Tokens<C> {
         }
     }
 
+    async fn check_without_key(&self, headers: &HeaderMap) {
+        let Some(known) = self.contact.known_progress() else { return };
+        if !self.contact.hears_leader() {
+            return;
+        }
+        // Unlike `sort`, this never takes a token's progress over. The leader would trust it as the node's own.
+        let mut unchecked = BTreeSet::new();
+        for text in self.texts_in(headers) {
+            if let Token::Own(token) = Seal::read(self.contact.seal(), text)
+                && token.run != known.run
+                && !self.is_settled(token, known)
+            {
+                unchecked.insert(token);
+            }
+        }
+        if unchecked.is_empty() {
+            return;
+        }
+        let asking = async {
+            let _asking = self.asking_without_key.lock().await;
+            for &token in unchecked.iter().rev() {
+                self.contact.verify_without_key(token).await?;
+            }
+            Ok::<(), CoordinationError>(())
+        };
+        // After a failure, the caller keeps its tokens, and sends them again with its next attempt.
+        let _ = timeout(CHECK_TIMEOUT, asking).await;
+    }
+
     fn answer(&self, Presented { unchecked, foreign }: &Presented) -> Option<HeaderValue> {
         let own = self.own_token()?;
         if unchecked.is_empty() && foreign.is_empty() {
             return Some(own);
         }
-        // Clients send their newest token last. One for each group is enough, because a later one has replaced or
-        // checked the earlier ones.
         let seal = self.contact.seal();
-        let read = |text: &String| Seal::read(seal, text);
-        let latest = unchecked.iter().max_by_key(|text| if let Token::Own(it) = read(text) { Some(it) } else { None });
+        let mut returned = latest_of_each_run(seal, unchecked);
+        if returned.len() >= MAX_RETURNED {
+            // Any of them can be the only proof of a rollback. Without the header, the caller keeps them all.
+            return None;
+        }
+        // Clients send their newest token last. One for each other group is enough, because it has replaced or checked
+        // the earlier ones.
         let mut groups = BTreeSet::new();
-        let is_newest = |text: &&String| matches!(read(text), Token::Foreign(group) if groups.insert(group));
-        let others = latest.into_iter().chain(foreign.iter().rev().filter(is_newest)).take(MAX_RETURNED - 1);
-        let mut all: Vec<_> = others.map(String::as_bytes).collect();
-        all.reverse();
-        all.push(own.as_bytes());
-        HeaderValue::from_bytes(&all.join(&b',')).ok()
+        for text in foreign.iter().rev() {
+            if let Token::Foreign(group) = Seal::read(seal, text)
+                && groups.insert(group)
+            {
+                returned.push(text);
+            }
+        }
+        returned.truncate(MAX_RETURNED - 1);
+        returned.reverse();
+        returned.push(own.to_str().ok()?);
+        HeaderValue::try_from(returned.join(",")).ok()
     }
 
     fn recoveries(&self) -> u64 {
         self.contact.recoveries()
     }
+}
+
+/// Of these tokens, the latest one of each run. Only within a run does a later token cover an earlier one: after a
+/// rollback, the new log can grow past the entry of a token that proves the loss.
+fn latest_of_each_run(seal: Option<Seal>, texts: &[String]) -> Vec<&str> {
+    let mut latest: BTreeMap<u64, (Progress, &str)> = BTreeMap::new();
+    for text in texts {
+        if let Token::Own(progress) = Seal::read(seal, text)
+            && latest.get(&progress.run).is_none_or(|(known, _)| progress > *known)
+        {
+            latest.insert(progress.run, (progress, text));
+        }
+    }
+    latest.into_values().map(|(_, text)| text).collect()
 }

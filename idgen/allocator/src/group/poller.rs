@@ -19,7 +19,7 @@ use crate::ports::clock::Clock;
 use crate::ports::coordination::Condition;
 use crate::rpc::{Hello, RecoveryState};
 use crate::state_machine::{Raft, StateMachine};
-use crate::types::{Member, NodeId};
+use crate::types::{Member, NodeId, StoredMembership};
 
 /// How long a member may take to answer. Nodes wait for 500 ms before they ask another member.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
@@ -68,11 +68,15 @@ impl PeerPoller {
         }
     }
 
+    /// The members, from Raft's state, because openraft's metrics are still empty right after the start. `None` once
+    /// Raft has stopped.
+    pub(super) async fn membership(&self) -> Option<Arc<StoredMembership>> {
+        self.raft.with_raft_state(|state| Arc::clone(state.membership_state.effective())).await.ok()
+    }
+
     /// Polls all other members for their [`Hello`], and stores the answers.
     pub(super) async fn ask(&self) -> Answers {
-        // Read Raft's state, because openraft's metrics are still empty right after the start.
-        let membership = self.raft.with_raft_state(|state| state.membership_state.effective().clone()).await;
-        let Ok(membership) = membership else { return Answers::new() };
+        let Some(membership) = self.membership().await else { return Answers::new() };
         let others = membership.nodes().filter(|(node_id, _)| **node_id != self.node_id);
         let asked: Vec<_> = others.map(|(&node_id, member)| self.ask_one(node_id, member)).collect();
         let answers: Answers = join_all(asked).await.into_iter().collect();

@@ -3,12 +3,8 @@
 //! Such a group can't notice the loss by itself: its log is consistent, and only ends too early. But its clients, the
 //! nodes that ask it for IDs, remember. With each answer, the leader sends the [`Position`] of its last entry, and the
 //! node sends that back with its next call. If the log lacks that entry, the leader skips IDs as after a restore. Until
-//! such a call arrives, the group may repeat IDs. Callers with a token and the shorteners' database
-//! report in the same way (`crate::witnesses`), because the nodes may have been rolled back too.
-//!
-//! Members also compare positions with each other, to find one that wasn't rolled back and still has the lost entries.
-//! That member must stop. Raft can't repair it, because Raft never replaces an applied entry, and treats entries with
-//! the same term and index as identical.
+//! such a call arrives, the group may repeat IDs. The nodes may have been rolled back too, so others report in the same
+//! way: callers with a token and the shorteners' database (`crate::witnesses`), and members (`super::histories`).
 //!
 //! Guarantees: the leader skips IDs before it answers the command of a node that has seen a lost entry. It does so once,
 //! however many nodes have seen lost entries. The exception is a node that calls so late that the leader no longer
@@ -18,22 +14,9 @@ use std::cmp::Ordering;
 
 use stint_idgen::allocator::{Loss, Witness};
 
-use super::poller::Answers;
 use super::{Group, NO_CHANGE};
-use crate::ports::coordination::CoordinationError;
+use crate::ports::coordination::{CoordinationError, NO_VALID_KEY};
 use crate::recent_entries::Progress;
-use crate::types::NodeId;
-
-/// Why a member must not take part any more.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "this member and node {other} have different histories, because the group went on with data that was rolled back; \
-     {advice} (see \"Replacing a member\" in docs/running/allocator.md)"
-)]
-pub(crate) struct OtherHistory {
-    other: NodeId,
-    advice: &'static str,
-}
 
 impl Group {
     /// As the leader, checks that the log still has the entry that a node has `seen`. If a rollback has lost it, skips
@@ -63,19 +46,8 @@ impl Group {
         // Many calls can report the same loss at once. The lock lets one of them skip, and makes the others wait until
         // the skip is committed.
         let _recovering = self.recovering.lock().await;
-        if self.lost_since_ms(seen).is_none() {
-            return Ok(());
-        }
-        // A missing entry doesn't prove a rollback yet: a follower or a deposed leader lacks entries too. Only the
-        // current leader can commit a no-op, and it has then applied all committed entries. So check again after that.
-        self.propose(NO_CHANGE).await?;
-        let Some(since_ms) = self.lost_since_ms(seen) else { return Ok(()) };
-        // The skip grows with the time since the loss began. If the group's time hasn't even passed the lost entry,
-        // that time can't be measured, and 0 asks for the largest skip.
-        let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.position.clock_ms;
-        let loss = Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } };
-        let witness = Witness { clock_ms: seen.position.clock_ms, api_key };
-        self.proposer.propose(None, self.proposer.skip_for(loss, Some(witness)).await).await?;
+        let Some(since_ms) = self.confirm_loss(|| self.lost_since_ms(seen)).await? else { return Ok(()) };
+        self.skip_lost_since(since_ms, seen, api_key).await?;
         // The lost entries may include recoveries, which had skipped further than this one.
         while seen.generation >= Some(self.state.generation()) {
             self.proposer.propose(None, self.proposer.skip_for(Loss::Unknown, None).await).await?;
@@ -83,28 +55,54 @@ impl Group {
         Ok(())
     }
 
-    /// Fails if this member's log has diverged from another member's, unless this member's history wins.
+    /// Like [`Self::check_witness`], for the token of a caller without a valid API key.
     ///
-    /// The history with the later restore wins, because its skip covers the IDs that the other one has granted. If no
-    /// restore explains the difference, neither side has skipped anything, and IDs may have been repeated. The majority
-    /// then continues, and the others stop with advice for the operator.
-    pub(super) fn check_history(&self, answers: &Answers) -> Result<(), OtherHistory> {
-        let answered = || answers.iter().filter_map(|(node_id, hello)| Some((node_id, hello.as_ref()?)));
-        let voters = self.voters();
-        let agreeing = answered().filter(|(node_id, hello)| voters.contains(node_id) && !hello.has_other_history);
-        let is_majority = agreeing.count() + 1 > voters.len() / 2;
-        let own_ms = self.state.read(|replica| replica.state.restored_at_ms());
-        for (node_id, hello) in answered().filter(|(_, hello)| hello.has_other_history) {
-            let advice = match hello.position.map_or(0, |position| position.restored_at_ms) {
-                other_ms if other_ms > own_ms => "replace this member",
-                other_ms if other_ms == own_ms && !is_majority => {
-                    "IDs may have been repeated: start one node with --repair-ids, and replace the members whose data \
-                     differs from the majority's"
-                }
-                _ => continue,
-            };
-            return Err(OtherHistory { other: *node_id, advice });
+    /// The rollback may have undone the caller's key too, so its token must count. But the caller may also be somebody
+    /// who has lost their access, and each recovery pauses namespaces. So the token counts only if its entry was made
+    /// while all members seem to have been down, and only until the group has recovered once after that outage.
+    pub(super) async fn check_witness_without_key(&self, token: Progress) -> Result<(), CoordinationError> {
+        let lost_since_ms = || if self.is_in_open_outage(token) { self.lost_since_ms(token) } else { None };
+        let _recovering = self.recovering.lock().await;
+        let Some(since_ms) = self.confirm_loss(lost_since_ms).await? else { return Ok(()) };
+        // If the lost entries include a recovery, the one skip that is allowed must be the largest.
+        let has_lost_recovery = token.generation > Some(self.state.generation());
+        let since_ms = if has_lost_recovery { 0 } else { since_ms };
+        self.skip_lost_since(since_ms, token, Some(NO_VALID_KEY.to_owned())).await
+    }
+
+    /// Whether the token's entry lies in an outage of all members, after which the group hasn't recovered.
+    fn is_in_open_outage(&self, token: Progress) -> bool {
+        self.state.read(|replica| {
+            let mut open = replica.outages.iter().filter(|outage| replica.state.restored_at_ms() < *outage.end());
+            open.any(|outage| outage.contains(&token.position.clock_ms))
+        })
+    }
+
+    /// The result of `lost_since_ms`, once it is certain.
+    ///
+    /// A missing entry doesn't prove a rollback yet: a follower or a deposed leader lacks entries too. Only the current
+    /// leader can commit a no-op, and it has then applied all committed entries. So this checks again after that.
+    async fn confirm_loss(&self, lost_since_ms: impl Fn() -> Option<u64>) -> Result<Option<u64>, CoordinationError> {
+        if lost_since_ms().is_none() {
+            return Ok(None);
         }
+        self.propose(NO_CHANGE).await?;
+        Ok(lost_since_ms())
+    }
+
+    /// Commits the recovery from a rollback that the progress `seen` has revealed.
+    async fn skip_lost_since(
+        &self,
+        since_ms: u64,
+        seen: Progress,
+        api_key: Option<String>,
+    ) -> Result<(), CoordinationError> {
+        // The skip grows with the time since the loss began. If the group's time hasn't even passed the lost entry,
+        // that time can't be measured, and 0 asks for the largest skip.
+        let knows_age = self.state.read(|replica| replica.state.clock_ms()) > seen.position.clock_ms;
+        let loss = Loss::Rollback { since_ms: if knows_age { since_ms } else { 0 } };
+        let witness = Witness { clock_ms: seen.position.clock_ms, api_key };
+        self.proposer.propose(None, self.proposer.skip_for(loss, Some(witness)).await).await?;
         Ok(())
     }
 
@@ -128,6 +126,7 @@ impl Group {
     fn lost_since_ms(&self, seen: Progress) -> Option<u64> {
         let recent_entries = self.state.recent_entries();
         match recent_entries.progress().map_or(Ordering::Greater, |own| seen.compare_recoveries(&own)) {
+            Ordering::Less if recent_entries.has_skipped_too_little_for(seen) => Some(0),
             Ordering::Less => None,
             Ordering::Equal => recent_entries.lacks_since_ms(seen.position),
             Ordering::Greater => Some(recent_entries.lacks_since_ms(seen.position).unwrap_or(0)),

@@ -37,10 +37,10 @@ impl Group {
     pub(crate) async fn watch_members(&self) -> String {
         let mut silences = SilenceLog::default();
         loop {
-            let answers = self.poller.ask().await;
-            if let Err(why) = self.check_history(&answers) {
-                return why.to_string();
-            }
+            let answers = match self.poll_and_check_history().await {
+                Ok(answers) => answers,
+                Err(why) => return why.to_string(),
+            };
             if let Err(error) = self.recover(&answers).await {
                 return format!("writing to the data directory failed: {error}");
             }

@@ -51,6 +51,27 @@ impl Group {
         Ok((Verdict::Settled, self.progress()))
     }
 
+    /// Like [`Self::verify_after`], for a caller without a valid API key. Returns only the leader's progress.
+    pub(crate) async fn verify_without_key_after(
+        &self,
+        seen: Option<Progress>,
+        token: Progress,
+        may_forward: bool,
+    ) -> Result<Option<Progress>, CoordinationError> {
+        let within = self.proposer.submit_timeout;
+        if may_forward
+            && let Some(asked) = self.ask_leader(path::WITNESS_WITHOUT_KEY, seen, encode_record(&token), within).await
+        {
+            return Ok(Progress::of_headers(asked?.headers()));
+        }
+        self.leading().ok_or_else(|| CoordinationError::unavailable("this member doesn't lead"))?;
+        self.check_for_rollback(seen).await?;
+        if !self.is_of_copy(token) {
+            self.check_witness_without_key(token).await?;
+        }
+        Ok(self.progress())
+    }
+
     /// Whether a token names a recovery that this group doesn't know, although it was running at that time.
     fn is_of_copy(&self, token: Progress) -> bool {
         let Some(own) = self.progress() else { return false };
@@ -93,5 +114,9 @@ impl Contact for Group {
     async fn verify(&self, progress: Progress, api_key: Option<&str>) -> Result<Verdict, CoordinationError> {
         let request = WitnessRequest { progress, api_key: api_key.map(str::to_owned) };
         Ok(self.verify_after(None, request, true).await?.0)
+    }
+
+    async fn verify_without_key(&self, progress: Progress) -> Result<(), CoordinationError> {
+        self.verify_without_key_after(None, progress, true).await.map(drop)
     }
 }

@@ -46,4 +46,9 @@ impl Contact for RemoteAllocator {
         let request = WitnessRequest { progress, api_key: api_key.map(str::to_owned) };
         decode_record(&self.ask(path::WITNESS, encoded(&request), self.patience).await?).map_err(unreadable)
     }
+
+    async fn verify_without_key(&self, progress: Progress) -> Result<(), CoordinationError> {
+        self.ask(path::WITNESS_WITHOUT_KEY, encoded(&progress), self.status_patience()).await?;
+        Ok(())
+    }
 }

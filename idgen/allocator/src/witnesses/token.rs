@@ -2,7 +2,7 @@
 //!
 //! Callers can't forge a position, so they can't make the group skip IDs. The MAC's key is the random identity of the
 //! first member's data directory. Every backup has it, it outlives that member and every change of the cluster's
-//! secret, and only those can read it who may start a recovery anyway.
+//! secret, and only members and nodes can read it. The API shows a hash of it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

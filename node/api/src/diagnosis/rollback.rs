@@ -1,6 +1,7 @@
 //! The advice after a witness has revealed a rollback.
 
 use stint_idgen::allocator::NoticedRollback;
+use stint_model::ports::coordination::NO_VALID_KEY;
 
 use super::advice::Advice;
 
@@ -8,7 +9,8 @@ impl Advice {
     pub(super) fn about_rollback(rollback: &NoticedRollback) -> Self {
         let time = |ms: u64| Some(jiff::Timestamp::from_second(i64::try_from(ms / 1_000).ok()?).ok()?.to_string());
         let since = rollback.lost_since_ms.and_then(time).unwrap_or_else(|| "the time of their snapshot".to_owned());
-        let witness = match &rollback.api_key {
+        let witness = match rollback.api_key.as_deref() {
+            Some(NO_VALID_KEY) => "a caller without a valid API key".to_owned(),
             Some(name) => format!("a caller with the API key “{name}”"),
             None => "a node".to_owned(),
         };

@@ -174,7 +174,13 @@ impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Authent
 }
 
 /// A caller who issues IDs or renews a lease. For that, a server from before the last failover may confirm an API key.
-pub struct AuthenticatedForIds(pub(super) Authenticated);
+pub struct AuthenticatedForIds(Authenticated);
+
+impl From<AuthenticatedForIds> for Authenticated {
+    fn from(caller: AuthenticatedForIds) -> Self {
+        caller.0
+    }
+}
 
 impl FromRequestParts<Arc<IdApi>> for AuthenticatedForIds {
     type Rejection = Problem;

@@ -32,9 +32,9 @@ impl Caller {
     /// Calls a member as another member that the group doesn't know.
     async fn to(cluster: &Cluster, node_id: u64) -> Self {
         let status = cluster.status().await.unwrap();
-        let members = status["members"].as_array().unwrap();
-        let target = members.iter().find(|member| member["node_id"] == node_id).unwrap();
         let mut caller = Self::operator(cluster, node_id);
+        let (_, _, hello) = caller.call("/member/hello", "").await;
+        let target: serde_json::Value = serde_json::from_str(&hello).unwrap();
         caller.headers.extend([
             ("stint-cluster", status["cluster_id"].as_str().unwrap().to_owned()),
             ("stint-sender", format!("9-{}", "ab".repeat(16))),

@@ -19,8 +19,8 @@ use utoipa::ToSchema;
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
-use crate::http::extract::{AuthenticatedForIds, JsonBody, namespace_name};
-use crate::http::ids::witnesses::witnessed;
+use crate::http::extract::{JsonBody, namespace_name};
+use crate::http::ids::witnesses::{Witness, witnessed};
 use crate::http::state::IdApi;
 
 /// Serializing more IDs than this takes milliseconds, so longer lists need a permit for CPU-heavy work.
@@ -148,11 +148,10 @@ impl IssueIdsResponse {
 )]
 pub(crate) async fn issue_ids(
     State(api): State<Arc<IdApi>>,
-    AuthenticatedForIds(authenticated): AuthenticatedForIds,
+    Witness { sender, presented, .. }: Witness,
     headers: HeaderMap,
     JsonBody(request): JsonBody<IssueIdsRequest>,
 ) -> Result<Response, Problem> {
-    let (sender, presented) = (authenticated.permit()?, api.witnesses.examine(&headers));
     witnessed(&api, &sender, presented, answer(&api, &sender, request, headers)).await
 }
 

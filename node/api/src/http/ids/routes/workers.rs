@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::NamespaceName;
@@ -16,8 +16,8 @@ use utoipa::ToSchema;
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
-use crate::http::extract::{Authenticated, AuthenticatedForIds, JsonBody, parse_optional};
-use crate::http::ids::witnesses::witnessed;
+use crate::http::extract::{Authenticated, JsonBody, parse_optional};
+use crate::http::ids::witnesses::{Witness, witnessed};
 use crate::http::state::IdApi;
 
 /// A request for a lease.
@@ -100,17 +100,15 @@ impl From<Leased> for WorkerLeaseResponse {
 )]
 pub(crate) async fn lease_worker(
     State(api): State<Arc<IdApi>>,
-    authenticated: Authenticated,
-    headers: HeaderMap,
+    Witness { sender, presented, .. }: Witness<Authenticated>,
     JsonBody(request): JsonBody<CreateWorkerLeaseRequest>,
 ) -> Result<Response, Problem> {
-    let sender = authenticated.permit::<UseIds>()?;
     let pool = parse_optional("pool", request.pool)?.unwrap_or_else(NamespaceName::snowflake);
     let leasing = async {
         let lease = api.workers.lease(&sender, pool, duration_ms(request.duration_s)).await?;
         Ok((StatusCode::CREATED, Json(WorkerLeaseResponse::from(lease))).into_response())
     };
-    witnessed(&api, &sender, api.witnesses.examine(&headers), leasing).await
+    witnessed(&api, &sender, presented, leasing).await
 }
 
 /// Renew a worker lease
@@ -135,17 +133,15 @@ pub(crate) async fn lease_worker(
 )]
 pub(crate) async fn renew_worker(
     State(api): State<Arc<IdApi>>,
-    AuthenticatedForIds(authenticated): AuthenticatedForIds,
+    Witness { sender, presented, .. }: Witness,
     lease: Result<Path<String>, PathRejection>,
-    headers: HeaderMap,
     JsonBody(request): JsonBody<WorkerLeaseRequest>,
 ) -> Result<Response, Problem> {
-    let sender = authenticated.permit::<UseIds>()?;
     let renewing = async {
         let lease = api.workers.renew(&sender, &named(lease), duration_ms(request.duration_s)).await?;
         Ok(Json(WorkerLeaseResponse::from(lease)).into_response())
     };
-    witnessed(&api, &sender, api.witnesses.examine(&headers), renewing).await
+    witnessed(&api, &sender, presented, renewing).await
 }
 
 /// Release a worker ID

@@ -1,6 +1,7 @@
 //! The allocator cluster in responses. `stint cluster status` reads it, also from nodes that lack the newest fields.
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 use stint_model::ports::coordination::{ClusterStatus, Condition, MemberStatus};
 use utoipa::ToSchema;
 
@@ -53,7 +54,7 @@ pub struct MemberResponse {
     pub node_id: u64,
     /// The address at which the other members reach it, `host:port`. Empty in a cluster of one.
     pub address: String,
-    /// The identity of its data directory: 32 hex digits.
+    /// A hash of the identity of its data directory: 32 hex digits.
     pub incarnation: String,
     /// Whether it votes.
     pub role: Role,
@@ -102,7 +103,8 @@ impl MemberResponse {
         Self {
             node_id,
             address,
-            incarnation,
+            // The first member's incarnation is the key of the witness tokens, and outlives the reader's access.
+            incarnation: hex::encode(&Sha256::digest(incarnation)[..16]),
             role,
             matched_index,
             lag,

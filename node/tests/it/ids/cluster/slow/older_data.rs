@@ -248,3 +248,31 @@ async fn a_member_that_missed_the_rollback_of_the_others_does_not_join_their_his
         assert!(said.contains("different histories") && said.contains("replace this member"), "{said}");
     }
 }
+
+#[tokio::test]
+async fn a_member_with_a_later_snapshot_makes_the_others_recover_before_it_exits() {
+    let (mut cluster, node) = start().await;
+    let [latest, older @ ..] = roles(&cluster).await;
+    for member in older {
+        back_up(&cluster, member).await;
+    }
+    let mut issued = 0;
+    for _ in 0..3 {
+        issued = draw(&node.client(), 100_000).await[99_999];
+    }
+    node.kill().await;
+    for member in older {
+        cluster.take(member).kill().await;
+        roll_back(&cluster, member).await;
+    }
+    cluster.take(latest).kill().await;
+    for member in older {
+        cluster.start(member, &[]).await;
+    }
+    let node = cluster.serve(2, &[]).await;
+    assert!(next_id(&node).await < issued, "nobody knows of the rollback yet");
+
+    let said = cluster.refused(latest, &[]).await;
+    assert!(next_id(&node).await > RESTORED, "{said}");
+    assert!(said.contains("different histories") && said.contains("replace this member"), "{said}");
+}

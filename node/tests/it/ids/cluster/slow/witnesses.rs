@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::older_data::{RESTORED, back_up, roll_back};
+use crate::ids::cluster::rpc::Caller;
 use crate::support::fleet::{Fleet, FleetOptions, ready};
 use crate::support::rollback::Machines;
 use crate::support::trio::KEY;
@@ -145,6 +146,121 @@ async fn a_node_without_a_leader_issues_its_reserve_and_returns_the_token_unchec
     cluster.take(1).kill().await;
     let (next, tokens) = get(&node.client(), "orders", 1, &token).await;
     assert!(next == id + 1 && tokens.starts_with(&format!("{token},")), "{next}, {tokens}");
+}
+
+#[tokio::test]
+async fn a_node_without_a_leader_returns_a_token_of_each_leader() {
+    let mut cluster = Cluster::of(1).start_all().await;
+    let asked = cluster.serve(1, &[]).await;
+    let created = asked.client().post("/api/v1/namespaces", &json!({ "name": "ordered", "ordered": true })).await;
+    assert_eq!(created.status, 201);
+    let mut tokens = Vec::new();
+    for _ in 0..4 {
+        let answered = async || Some(ask(&asked.client(), "ordered", 1, "").await).filter(|it| it.status == 200);
+        tokens.push(stint_testbed::wait_for("an ID", answered).await.header(WITNESS).to_owned());
+        cluster.take(1).kill().await;
+        cluster = cluster.start_all().await;
+    }
+    let node = cluster.serve(2, &[]).await;
+    create_orders(&node.client()).await;
+    draw(&node.client(), 1).await;
+    cluster.take(1).kill().await;
+
+    let (_, returned) = get(&node.client(), "orders", 1, &tokens[..3].join(",")).await;
+    for token in &tokens[..3] {
+        assert!(returned.contains(token), "{token} is missing from {returned}");
+    }
+    let (_, returned) = get(&node.client(), "orders", 1, &tokens.join(",")).await;
+    assert_eq!(returned, "", "they don't fit into an answer, so the caller must keep its own");
+}
+
+/// Rolls the disks and the clocks back. Returns a token from the start of the lost time, and one from an hour later.
+async fn lose_an_hour(machines: &mut Machines) -> [String; 2] {
+    machines.take_snapshots().await;
+    let (_, early) = get(&machines.client(), "compact", 1, "").await;
+    machines.cut_power().await;
+    machines.shift_clocks("+3600".to_owned());
+    machines.boot().await;
+    let (_, late) = get(&machines.client(), "compact", 1, "").await;
+    machines.shift_clocks("+0".to_owned());
+    machines.roll_back(false).await;
+    [early, late]
+}
+
+#[tokio::test]
+async fn if_the_clocks_went_back_too_a_later_witness_enlarges_the_skip() {
+    const GRANTED_IN_AN_HOUR: u64 = 360_000_000_000;
+    let mut machines = Machines::start(3).await;
+    let [early, late] = lose_an_hour(&mut machines).await;
+    let client = machines.client();
+    let (short_skip, _) = get(&client, "ordered", 1, &early).await;
+    assert!((RESTORED..GRANTED_IN_AN_HOUR).contains(&short_skip), "{short_skip}");
+    let (long_skip, _) = get(&client, "ordered", 1, &late).await;
+    assert!(long_skip > GRANTED_IN_AN_HOUR, "{long_skip}");
+    assert_eq!(get(&client, "ordered", 1, &format!("{early},{late}")).await.0, long_skip + 1);
+}
+
+#[tokio::test]
+async fn a_caller_whose_api_key_the_rollback_has_lost_is_a_witness_on_every_route() {
+    for (count, method, path) in [
+        (3, "POST", "/api/v1/ids"),
+        (1, "POST", "/api/v1/namespaces/plain/next"),
+        (1, "POST", "/api/v1/workers"),
+        (1, "PATCH", "/api/v1/workers/lease"),
+    ] {
+        let mut machines = Machines::start(count).await;
+        let admin = machines.client();
+        machines.take_snapshots().await;
+        let (_, token) = get(&admin, "compact", 1, "").await;
+        machines.roll_back(false).await;
+        assert!(get(&admin, "ordered", 1, "").await.0 < RESTORED, "nobody knows of the rollback yet");
+
+        let caller = admin.with_key(Some("a-key-that-is-newer-than-the-snapshot"));
+        let request = caller.request(method.parse().unwrap(), path, &[(WITNESS, &token)], axum::body::Body::empty());
+        let refused = caller.send(request).await;
+        refused.problem(401, "unauthorized");
+        assert_eq!(refused.header(WITNESS), "");
+        ask(&admin, "compact", 1, "").await.problem(409, "namespace-paused");
+        assert!(machines.only_alarm(path).await.contains("no valid API key"));
+    }
+}
+
+#[tokio::test]
+async fn without_an_api_key_only_a_token_from_an_outage_counts_and_only_once() {
+    let mut machines = Machines::start(3).await;
+    let [_, late] = lose_an_hour(&mut machines).await;
+    let admin = machines.client();
+    let refuse = async |token: &str| {
+        ask(&admin.with_key(Some("an-unknown-api-key")), "plain", 1, token).await.problem(401, "unauthorized");
+        get(&admin, "ordered", 1, "").await.0
+    };
+    assert!(refuse(&late).await < RESTORED, "the allocators were not down at that time");
+
+    // This token is ahead by more than any single recovery skips.
+    machines.take_snapshots().await;
+    for _ in 0..3 {
+        assert_eq!(admin.post("/api/v1/cluster/recover", &json!({})).await.status, 200);
+    }
+    let (_, token) = get(&admin, "ordered", 1, "").await;
+    machines.roll_back(false).await;
+    let recovered = refuse(&token).await;
+    assert!(recovered > RESTORED);
+    assert_eq!(refuse(&token).await, recovered + 1);
+}
+
+#[tokio::test]
+async fn the_status_does_not_show_the_key_of_the_tokens() {
+    let cluster = Cluster::of(1).start_all().await;
+    let node = cluster.serve(1, &[]).await;
+    let (_, _, hello) = Caller::operator(&cluster, 1).call("/member/hello", "").await;
+    let hello: Value = serde_json::from_str(&hello).unwrap();
+    let key = hello["incarnation"].as_str().unwrap();
+    let of_api = node.client().get("/api/v1/cluster").await.json();
+    let of_command = cluster.status().await.unwrap();
+    assert_eq!(of_api["members"][0]["incarnation"], of_command["members"][0]["incarnation"]);
+    for status in [of_api, of_command] {
+        assert!(!status.to_string().contains(key), "{status}");
+    }
 }
 
 #[tokio::test]

@@ -13,9 +13,9 @@ use stint_model::access::permit::{Permit, UseIds};
 use super::respond;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{AuthenticatedForIds, read_body};
+use crate::http::extract::read_body;
 use crate::http::ids::routes::namespaces::named;
-use crate::http::ids::witnesses::witnessed;
+use crate::http::ids::witnesses::{Witness, witnessed};
 use crate::http::state::IdApi;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -49,13 +49,13 @@ const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /
 )]
 pub(crate) async fn next_id(
     State(api): State<Arc<IdApi>>,
-    AuthenticatedForIds(authenticated): AuthenticatedForIds,
+    Witness { sender, presented, .. }: Witness,
     name: Result<Path<String>, PathRejection>,
     uri: Uri,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
-    let (sender, name) = (authenticated.permit()?, named(name)?);
+    let name = named(name)?;
     if uri.query().is_some_and(|query| !query.is_empty()) {
         return Err(Problem::new(ProblemKind::InvalidQuery, format!("send no query; {USE_THE_OTHER_ROUTE}")));
     }
@@ -63,7 +63,7 @@ pub(crate) async fn next_id(
         kind @ ProblemKind::BodyTooLarge => Problem::new(kind, format!("send no body; {USE_THE_OTHER_ROUTE}")),
         _ => problem,
     })?;
-    witnessed(&api, &sender, api.witnesses.examine(&headers), answer(&api, &sender, &name, headers)).await
+    witnessed(&api, &sender, presented, answer(&api, &sender, &name, headers)).await
 }
 
 /// Issues the ID. The response reuses the memory of `spare`.
