@@ -58,8 +58,9 @@ struct Life {
 }
 
 /// The background tasks of one process.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct HolderTasks {
+    history: History,
     tracker: TaskTracker,
     stop: CancellationToken,
 }
@@ -117,7 +118,8 @@ impl HolderHost {
             (life.random.fork(), life.stop.clone())
         };
         let process = self.history.next_process();
-        let (tasks, connections) = (Arc::new(HolderTasks::default()), self.plan.connections());
+        let tasks = Arc::new(HolderTasks::new(self.history.clone()));
+        let connections = self.plan.connections();
         let remote = Arc::new(allocators(&self.plan, &mut random, &connections));
         let allocator: Arc<dyn Allocator> = Arc::clone(&remote) as _;
         let ids = self.raft_ids(&allocator, &tasks, &mut random);
@@ -300,10 +302,16 @@ impl HolderHost {
     async fn issue(&self, process: u64, ids: &RaftIds, namespace: &NamespaceName, count: u64) -> bool {
         let Ok(runs) = ids.issue(namespace, count).await else { return false };
         for run in runs {
-            // These IDs can be compared directly with granted blocks, because the plain namespaces use every number (a
-            // stride of 1).
-            let range = IdRange::new(run.first(), run.end()).expect("no run is empty");
-            self.history.record(&Event::Drew { process, namespace: namespace.clone(), range });
+            let drew = |start, end| {
+                let range = IdRange::new(start, end).expect("no run is empty");
+                self.history.record(&Event::Drew { process, namespace: namespace.clone(), range });
+            };
+            if namespace.as_str().starts_with(kinds::TENANTS) {
+                run.ids().for_each(|id| drew(id, id + 1));
+            } else {
+                // Without a stride, IDs are counters, and can be compared directly with granted blocks.
+                drew(run.first(), run.end());
+            }
         }
         true
     }
@@ -332,6 +340,10 @@ fn registry() -> Registry {
 }
 
 impl HolderTasks {
+    fn new(history: History) -> Self {
+        Self { history, tracker: TaskTracker::new(), stop: CancellationToken::new() }
+    }
+
     async fn end(&self) {
         self.stop.cancel();
         self.tracker.close();
@@ -341,8 +353,15 @@ impl HolderTasks {
 
 impl Spawn for HolderTasks {
     #[expect(clippy::disallowed_methods, reason = "it is tracked here")]
-    fn spawn_until(&self, _name: &'static str, _stop: CancellationToken, task: BoxTask) {
-        tokio::spawn(self.tracker.track_future(task));
+    fn spawn_until(&self, name: &'static str, stop: CancellationToken, task: BoxTask) {
+        let history = self.history.clone();
+        tokio::spawn(self.tracker.track_future(async move {
+            task.await;
+            if !stop.is_cancelled() {
+                history
+                    .violate("tasks_end_on_request", format!("the task `{name}` has ended, which stops a real node"));
+            }
+        }));
     }
 
     fn stopping(&self) -> CancellationToken {

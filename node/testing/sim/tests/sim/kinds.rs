@@ -1,5 +1,6 @@
 //! The special namespaces of every run: periodic (date and counter), scrambled (random-looking IDs), compact (IDs that
-//! stay small), two ordered ones, and the pattern `tenant.*`, whose namespaces are created at their first use.
+//! stay small), two ordered ones, and the pattern `tenant.*`, whose namespaces have a stride and are created at their
+//! first use.
 
 use std::ops::Range;
 
@@ -33,6 +34,8 @@ pub(crate) const DAYS: [Range<u64>; 2] =
 /// The range of the scrambled (random-looking) IDs. Fifteen digits leave room for the IDs that all restores skip.
 pub(crate) const SCRAMBLED_IDS: Range<u64> = 100_000_000_000_000..1_000_000_000_000_000;
 pub(crate) const TENANT_IDS: Range<u64> = 1_000..1 << 50;
+pub(crate) const TENANT_STRIDE: u64 = 3;
+pub(crate) const TENANT_OFFSET: u64 = 2;
 
 /// The maximum number of namespaces named `tenant.*`.
 const MAX_TENANTS: u32 = 8;
@@ -55,7 +58,8 @@ pub(crate) fn create(plan: &Plan, random: &mut Random) -> [Command; 8] {
     };
     let daily = Periodic { unit: PeriodUnit::Day, time_zone: "UTC".to_owned(), digits: 6 };
     let spec = NamespaceSpec::contiguous(TENANT_IDS.start, TENANT_IDS.end, max_block);
-    let action = PatternAction::Create { spec, ordered: random.chance(30), max_namespaces: MAX_TENANTS };
+    let strided = NamespaceSpec { stride: TENANT_STRIDE, offset: TENANT_OFFSET, ..spec };
+    let action = PatternAction::Create { spec: strided, ordered: random.chance(30), max_namespaces: MAX_TENANTS };
     [
         shaped(PERIODIC, Shape::Periodic(daily), None),
         shaped(SCRAMBLED, Shape::Scrambled { digits: 15 }, Some(key)),

@@ -1,5 +1,5 @@
 //! IDs have the form that their namespace promises: a date of the run and a counter (periodic), a fixed number of
-//! digits (scrambled), or the range that is configured for `tenant.*`. That none of their IDs is issued twice is
+//! digits (scrambled), or the range and the stride of `tenant.*`. That none of their IDs is issued twice is
 //! checked by `ranges_disjoint`.
 
 use std::ops::Range;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::Invariant;
 use crate::history::Event;
-use crate::kinds::{DAYS, PERIODIC, SCRAMBLED, SCRAMBLED_IDS, TENANT_IDS, TENANTS};
+use crate::kinds::{DAYS, PERIODIC, SCRAMBLED, SCRAMBLED_IDS, TENANT_IDS, TENANT_OFFSET, TENANT_STRIDE, TENANTS};
 
 pub(crate) struct KindsKeepTheirForm;
 
@@ -22,7 +22,10 @@ impl Invariant for KindsKeepTheirForm {
         let has_form = match namespace.as_str() {
             PERIODIC => DAYS.iter().any(is_within),
             SCRAMBLED => is_within(&SCRAMBLED_IDS),
-            name => !name.starts_with(TENANTS) || is_within(&TENANT_IDS),
+            name if name.starts_with(TENANTS) => {
+                is_within(&TENANT_IDS) && (range.start() - TENANT_IDS.start) % TENANT_STRIDE == TENANT_OFFSET
+            }
+            _ => true,
         };
         if has_form { Ok(()) } else { Err(format!("process {process} issued {range:?} in `{namespace}`")) }
     }
