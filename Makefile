@@ -37,7 +37,7 @@ tidy:
 ## Runs the unit tests that need no servers, and the rules on files. Some of them: make quick ONLY=values::label
 quick:
 	cargo test --quiet --workspace --exclude stint-loadtest --exclude stint-ids --exclude stint-allocator \
-		--lib --test reader --test tidy --test stint_allocator -- $(WITHOUT_SERVERS) $(ONLY)
+		--lib --example chaos --test reader --test tidy --test stint_allocator -- $(WITHOUT_SERVERS) $(ONLY)
 
 ## Installs what is missing, such as Postgres and Redis, and runs all but the slow tests. Any test, slow or not: ONLY=links::  More data: LONG=1
 test: tools
@@ -161,12 +161,12 @@ sizes: tools
 instructions:
 	.ci/instructions
 
-## Breaks a real cluster of allocators under load, each fault several times. Takes up to 15 minutes.
+## Breaks real clusters under load, and lets an operator act at random. Takes half an hour. One schedule: ARGS='--seed 7'
 chaos: tools-interop
 	cargo build --bin stint --example chaos
-	$(CHAOS)
+	$(CHAOS) $(ARGS)
 
-## The same with each fault once. Takes up to 5 minutes.
+## The same with each fault once, and one short schedule. Takes about 5 minutes.
 chaos-short: tools-interop
 	cargo build --bin stint --example chaos
 	$(CHAOS) --short

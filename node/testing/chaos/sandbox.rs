@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use stint_tasks::lifecycle::Signals;
 use tokio::process::Command;
 
-use crate::{Options, say};
+use crate::{INTERRUPTED, Options, say};
 
 /// A command prefix that makes the kernel kill a program when this process exits.
 pub(crate) const ENDS_WITH_ITS_PARENT: [&str; 4] = ["setpriv", "--pdeathsig", "KILL", "--"];
@@ -24,9 +24,6 @@ const AS_ROOT_INSIDE: [&str; 2] = ["--user", "--map-root-user"];
 const TRIAL: &str = "mount -t tmpfs tmpfs /run && ip netns add trial && ip link add bridge type bridge && \
                      ip link add port type veth peer name eth0 netns trial && \
                      nsenter --net=/run/netns/trial nft add table inet cut";
-
-/// The exit code of an interrupted run.
-const INTERRUPTED: u8 = 130;
 
 /// Runs this program again inside the namespaces, and removes its files afterwards.
 pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {

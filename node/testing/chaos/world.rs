@@ -63,10 +63,7 @@ struct Counts {
 impl World {
     /// Starts three allocators, four nodes with clients, and the probe that measures outages.
     pub(crate) async fn new(options: &Options, dir: PathBuf) -> anyhow::Result<Self> {
-        let stint = match &options.stint {
-            Some(stint) => stint.canonicalize().context("the program given with --stint can't be found")?,
-            None => default_program()?,
-        };
+        let stint = options.program()?;
         let logs = options.logs.clone().unwrap_or_else(|| dir.join("logs"));
         std::fs::create_dir_all(&logs).context("the directory for logs can't be created")?;
         let holders = (load::FIRST_HOST..).take(HOLDERS);
@@ -257,13 +254,4 @@ impl World {
         let seconds = self.began.elapsed().as_secs();
         format!("\n{}\n{verdict} ({seconds} s)", table(&self.rows))
     }
-}
-
-/// The `stint` program that was built together with this one.
-fn default_program() -> anyhow::Result<PathBuf> {
-    let this = std::env::current_exe()?;
-    let stint =
-        this.parent().and_then(|dir| dir.parent()).context("the path of this program has no directory")?.join("stint");
-    anyhow::ensure!(stint.is_file(), "{} doesn't exist: run `cargo build --bin stint`", stint.display());
-    Ok(stint)
 }

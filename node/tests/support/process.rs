@@ -4,8 +4,8 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use rustix::process::{Signal, WaitId, WaitIdOptions, kill_process, waitid};
-use stint_testbed::process::pid_of;
+use rustix::process::{Signal, kill_process};
+use stint_testbed::process::{pid_of, signal_and_wait};
 use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -183,12 +183,10 @@ impl Program {
     /// This method is synchronous, so that `select!` can't cancel it halfway. Otherwise a cancelled `STOP` could still
     /// arrive after the next `CONT`, and leave the process stopped.
     pub(crate) fn signal(&self, signal: Signal) {
-        let pid = pid_of(&self.child).expect("it runs");
-        kill_process(pid, signal).expect("it can be signalled");
         if [Signal::STOP, Signal::KILL].contains(&signal) {
-            // `NOWAIT` doesn't reap the process, so that `Self::ended` still gets its exit status.
-            let halted = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
-            waitid(WaitId::Pid(pid), halted).expect("it can be waited for");
+            signal_and_wait(&self.child, signal).expect("it can be signalled");
+        } else {
+            kill_process(pid_of(&self.child).expect("it runs"), signal).expect("it can be signalled");
         }
     }
 

@@ -6,7 +6,7 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::process::{Child, Command};
 
 /// How long a process may take to end after a signal.
@@ -38,6 +38,11 @@ impl Process {
         kill_process(pid, signal).with_context(|| format!("{} can't be signalled", self.name))
     }
 
+    /// Pauses the process, and waits until all its threads have stopped.
+    pub fn pause(&self) -> anyhow::Result<()> {
+        signal_and_wait(&self.child, Signal::STOP).with_context(|| format!("{} can't be paused", self.name))
+    }
+
     /// Waits until the process exits, or fails after a timeout.
     pub async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
         let ended = tokio::time::timeout(ENDED_WITHIN, self.child.wait()).await;
@@ -67,6 +72,15 @@ impl Process {
 /// The process ID of `child`, or `None` once its exit status has been collected.
 pub fn pid_of(child: &Child) -> Option<Pid> {
     Pid::from_raw(i32::try_from(child.id()?).ok()?)
+}
+
+/// Sends `STOP` or `KILL`, and waits until all threads of the process have stopped or exited.
+pub fn signal_and_wait(child: &Child, signal: Signal) -> anyhow::Result<()> {
+    let pid = pid_of(child).context("it has ended already")?;
+    kill_process(pid, signal)?;
+    // `NOWAIT` doesn't reap the process, so that its owner still gets the exit status.
+    waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
+    Ok(())
 }
 
 /// Starts another project's server without output. It is killed when the returned handle is dropped.

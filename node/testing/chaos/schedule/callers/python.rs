@@ -1,0 +1,83 @@
+//! A service with the official Python client, through the test program that all clients have.
+
+use std::process::Stdio;
+
+use anyhow::Context as _;
+use async_trait::async_trait;
+use fastrand::Rng;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+
+use super::{ADMIN_KEY, Caller, Outcome, Request, Target};
+use crate::schedule::catalog::LINKS;
+use crate::schedule::history::{Answer, Proof};
+
+const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients");
+/// The client's options `reserve`, `timeout` and `patience`, in seconds.
+const TIMES: &str = "2 2 0.5";
+
+#[derive(Debug)]
+pub(super) struct PythonClient {
+    servers: String,
+    is_on_demand: bool,
+    program: Option<Program>,
+}
+
+#[derive(Debug)]
+struct Program {
+    child: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+    /// The count of the services' restarts when it was started.
+    restarts: u32,
+}
+
+impl PythonClient {
+    pub(super) fn new(urls: &[String], is_on_demand: bool) -> Self {
+        Self { servers: urls.join(","), is_on_demand, program: None }
+    }
+
+    async fn start(&self, restarts: u32) -> anyhow::Result<Program> {
+        let mut python = Command::new("python3");
+        python.args(["-B", &format!("{CLIENTS}/test/program.py")]).env("PYTHONPATH", format!("{CLIENTS}/python"));
+        let mut child = python.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+        let lines = BufReader::new(child.stdout.take().context("its output is a pipe")?).lines();
+        let mut program = Program { child, lines, restarts };
+        if self.is_on_demand {
+            program.ask("demand").await?;
+        }
+        let opened = program.ask(&format!("open {} {ADMIN_KEY} unused {TIMES}", self.servers)).await?;
+        anyhow::ensure!(opened == "ok", "the Python client can't be created: {opened}");
+        Ok(program)
+    }
+}
+
+impl Program {
+    async fn ask(&mut self, command: &str) -> anyhow::Result<String> {
+        let input = self.child.stdin.as_mut().context("its input is a pipe")?;
+        input.write_all(format!("{command}\n").as_bytes()).await?;
+        self.lines.next_line().await?.context("the Python client has ended")
+    }
+}
+
+#[async_trait]
+impl Caller for PythonClient {
+    /// The manual promises order only to a client that reserves nothing.
+    fn uses(&self, target: &Target) -> bool {
+        target.name != LINKS && (self.is_on_demand || !target.is_ordered)
+    }
+
+    async fn call(&mut self, request: Request<'_>, _: &mut Rng) -> anyhow::Result<Outcome> {
+        let restarts = request.instructions.restarts;
+        let program = match self.program.take() {
+            Some(program) if program.restarts == restarts => program,
+            _ => self.start(restarts).await?,
+        };
+        let line = self.program.insert(program).ask(&format!("each {}", request.target.name)).await?;
+        let answer = match line.parse() {
+            Ok(id) => Answer::Ids(vec![id]),
+            Err(_) if line.starts_with("refused") => Answer::Refused(line),
+            Err(_) => Answer::Failed(line),
+        };
+        Ok(request.outcome(if self.is_on_demand { Proof::Sent } else { Proof::FromReserve }, answer))
+    }
+}

@@ -1,0 +1,279 @@
+//! Losses of data: restores, imports into a new group, and rollbacks. Each ends with the manual's repairs.
+//!
+//! A loss goes back only to a moment within the same step. So it never undoes an earlier recovery or a change of the
+//! members, for which the manual has further steps.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use super::Operator;
+use crate::pace::wait;
+use crate::schedule::callers::{Admitted, Target, WITNESS_WITH_SERVICE_KEY, WITNESSES};
+use crate::schedule::catalog::{Kind, LINKS, SENTINEL};
+use crate::schedule::commands;
+use crate::schedule::history::{Answer, Event};
+use crate::schedule::machines::Layout;
+
+/// The time within which every node with a leader hears of a recovery.
+const NODES_HEAR_WITHIN: Duration = Duration::from_secs(2);
+/// A member stores within this time which entries are committed.
+const COMMITS_STORED_WITHIN: Duration = Duration::from_millis(1_200);
+/// More IDs than a restart skips, so that the group would repeat some of them.
+const MANY_IDS: u64 = 20_000;
+
+/// How Stint learns of a rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Discovery {
+    Declared,
+    /// A shortener or `stint dev` is started with `--repair-ids`.
+    DeclaredAtStart,
+    Witnesses,
+    /// The only witness has an API key that is newer than the snapshots.
+    WitnessWithNewKey,
+    /// The only witnesses are members with later data, which start after the others have gone on.
+    LateMembers,
+}
+
+impl Operator {
+    pub(super) async fn lose_data(&mut self) -> anyhow::Result<()> {
+        let has_members = self.layout() != Layout::Dev;
+        match self.random.u8(..12) {
+            0 => self.declare_without_loss().await?,
+            1 | 2 => self.restore().await?,
+            3 if has_members => self.import_into_new_group().await?,
+            4 => self.roll_back(Discovery::Declared).await?,
+            5 if self.machines.setup.has_database() => self.roll_back(Discovery::DeclaredAtStart).await?,
+            6 | 7 => self.roll_back(Discovery::WitnessWithNewKey).await?,
+            8 | 9 if has_members => self.roll_back(Discovery::LateMembers).await?,
+            _ => self.roll_back(Discovery::Witnesses).await?,
+        }
+        self.repair().await
+    }
+
+    async fn declare_without_loss(&mut self) -> anyhow::Result<()> {
+        self.history.record(Event::RecoveryBegun);
+        self.declare(Timestamp::now()).await?;
+        self.let_nodes_hear().await
+    }
+
+    /// Restores a backup of all members, or of most of them.
+    async fn restore(&mut self) -> anyhow::Result<()> {
+        let all = self.machines.with_data();
+        let mut restored = all.clone();
+        if all.len() > 1 && self.random.bool() {
+            restored.remove(self.random.usize(..all.len()));
+        }
+        self.machines.take_snapshots(&restored).await?;
+        self.do_what_will_be_lost().await?;
+        self.cut_power(all, false).await?;
+        self.history.record(Event::RecoveryBegun);
+        for index in restored {
+            self.machines.restore(index).await?;
+        }
+        self.machines.start_all()?;
+        self.wait_until_healthy().await?;
+        self.let_nodes_hear().await
+    }
+
+    /// Loses all members for good, and continues with an export.
+    async fn import_into_new_group(&mut self) -> anyhow::Result<()> {
+        let file = self.machines.dir.join(format!("backup-{}.json", self.step));
+        self.insist(&commands::export(&file)).await?;
+        self.do_what_will_be_lost().await?;
+        let members = self.machines.members();
+        let all = [members.clone(), self.machines.separate_nodes()].concat();
+        self.machines.kill(&all).await?;
+        self.callers.admit(Admitted::Nobody).await;
+        self.history.record(Event::RecoveryBegun);
+        for &index in &members {
+            self.machines.renew_member(index)?;
+        }
+        self.machines.choose_founders();
+        for index in members {
+            self.machines.start(index)?;
+        }
+        self.insist(commands::FOUND_GROUP).await?;
+        self.run(&commands::import(&file, true)).await?;
+        self.insist(&commands::import(&file, false)).await?;
+        self.machines.start_all()?;
+        self.wait_until_healthy().await?;
+        self.let_nodes_hear().await
+    }
+
+    async fn roll_back(&mut self, discovery: Discovery) -> anyhow::Result<()> {
+        let mut early = self.machines.with_data();
+        self.random.shuffle(&mut early);
+        let minority = early.len() / 2;
+        let has_late_members = discovery == Discovery::LateMembers || (minority > 0 && self.random.u8(..4) == 0);
+        let late =
+            if has_late_members { early.split_off(early.len() - self.random.usize(1..=minority)) } else { vec![] };
+
+        let oldest_snapshot = Timestamp::now();
+        if self.random.bool() {
+            self.machines.take_snapshots(&early).await?;
+        } else {
+            for &index in &early {
+                self.machines.take_snapshots(&[index]).await?;
+                self.idle(700).await;
+            }
+        }
+        self.history.record(Event::SnapshotsTaken);
+        if discovery == Discovery::WitnessWithNewKey {
+            self.create_key().await?;
+        }
+        self.do_what_will_be_lost().await?;
+        self.wait_for_witnesses().await?;
+        let mut rolled_back = early.clone();
+        if has_late_members {
+            wait(COMMITS_STORED_WITHIN).await;
+        }
+        if has_late_members && self.random.bool() {
+            self.machines.take_snapshots(&late).await?;
+            rolled_back.extend(&late);
+        }
+
+        let admitted = match discovery {
+            Discovery::Witnesses => Admitted::Everybody,
+            Discovery::WitnessWithNewKey => Admitted::OneWitness,
+            Discovery::LateMembers => Admitted::NoWitness,
+            Discovery::Declared | Discovery::DeclaredAtStart => {
+                self.pick(&[Admitted::Everybody, Admitted::NoWitness, Admitted::Nobody])
+            }
+        };
+        self.callers.admit(admitted).await;
+        // A node that keeps running is a witness too.
+        let is_one_witness_alone = matches!(discovery, Discovery::WitnessWithNewKey | Discovery::LateMembers);
+        self.cut_power(self.machines.with_data(), is_one_witness_alone).await?;
+        self.history.record(Event::RolledBack);
+        for index in rolled_back {
+            self.machines.roll_back(index).await?;
+        }
+        self.start_after_rollback(&early, discovery).await?;
+
+        match discovery {
+            Discovery::Declared => self.declare(oldest_snapshot).await?,
+            Discovery::DeclaredAtStart => self.wait_for_pause().await?,
+            Discovery::Witnesses => self.wait_for_answer_to(&WITNESSES).await?,
+            Discovery::WitnessWithNewKey => self.wait_for_answer_to(&[WITNESS_WITH_SERVICE_KEY]).await?,
+            Discovery::LateMembers => self.start_late_members(&late).await?,
+        }
+        self.let_nodes_hear().await?;
+        if discovery != Discovery::LateMembers {
+            self.start_late_members(&late).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes changes, and draws many IDs.
+    async fn do_what_will_be_lost(&mut self) -> anyhow::Result<()> {
+        self.make_changes().await;
+        if self.random.bool() {
+            let kind = self.pick(&Kind::COUNTERS);
+            self.create_namespace(kind).await?;
+            self.idle(1_000).await;
+        }
+        let mut targets = self.callers.targets();
+        targets.retain(|target| target.name != LINKS);
+        let sentinel = Target { name: SENTINEL.to_owned(), is_ordered: true };
+        for target in [self.pick(&targets), self.pick(&targets), sentinel] {
+            let server = self.pick_server();
+            self.callers.draw(&server, &target, MANY_IDS, &mut self.random).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until each witness has a token that names a later entry than all snapshots so far.
+    async fn wait_for_witnesses(&mut self) -> anyhow::Result<()> {
+        let since = self.history.now();
+        for witness in WITNESSES {
+            self.until(&format!("{witness} has a new token"), async |this| {
+                this.history.has_call(since, |call| {
+                    call.caller == witness && call.namespace == SENTINEL && matches!(call.answer, Answer::Ids(_))
+                })
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Kills these machines, and all separate nodes or some of them.
+    async fn cut_power(&mut self, mut victims: Vec<usize>, with_all_nodes: bool) -> anyhow::Result<()> {
+        let mut nodes = self.machines.separate_nodes();
+        if !with_all_nodes && self.random.bool() {
+            nodes.retain(|_| self.random.bool());
+        }
+        victims.extend(nodes);
+        self.machines.kill(&victims).await
+    }
+
+    /// Starts the nodes, and then the `early` members. So requests are waiting when the first leader appears.
+    async fn start_after_rollback(&mut self, early: &[usize], discovery: Discovery) -> anyhow::Result<()> {
+        for index in self.machines.separate_nodes() {
+            self.machines.start(index)?;
+        }
+        self.idle(1_000).await;
+        for &index in early {
+            self.machines.start(index)?;
+        }
+        self.wait_until_servers_hear_leader().await?;
+        if discovery == Discovery::DeclaredAtStart {
+            let index = self.machines.serving()[0];
+            self.machines.stop(index).await?;
+            let command = commands::with_repair(&self.machines.start_command(index));
+            self.machines.start_with(index, &command)?;
+            self.wait_until_servers_hear_leader().await?;
+        }
+        Ok(())
+    }
+
+    async fn declare(&mut self, oldest_snapshot: Timestamp) -> anyhow::Result<()> {
+        let since = if self.random.u8(..3) == 0 { None } else { Some(oldest_snapshot) };
+        self.insist(&commands::recover(since)).await.map(drop)
+    }
+
+    async fn wait_for_pause(&mut self) -> anyhow::Result<()> {
+        self.until("the group has recovered", async |this| {
+            let namespaces = this.namespaces().await.unwrap_or_default();
+            namespaces.iter().any(|namespace| namespace.name == SENTINEL && namespace.paused)
+        })
+        .await
+    }
+
+    /// Waits until a call of one of these witnesses was answered, with IDs or with a refusal.
+    async fn wait_for_answer_to(&mut self, witnesses: &[&str]) -> anyhow::Result<()> {
+        let since = self.history.now();
+        self.until("a witness is answered", async |this| {
+            this.history.has_call(since, |call| {
+                witnesses.contains(&call.caller.as_str()) && !matches!(call.answer, Answer::Failed(_))
+            })
+        })
+        .await
+    }
+
+    /// Starts members that still have the lost entries, and waits until they have exited.
+    async fn start_late_members(&mut self, late: &[usize]) -> anyhow::Result<()> {
+        // Only an entry that the others have committed without them makes the histories differ.
+        self.insist(commands::RESET_TIME).await?;
+        for &index in late {
+            self.machines.start(index)?;
+        }
+        self.until("the members with another history exit", async |this| {
+            late.iter().all(|&index| !this.machines.all[index].is_running())
+        })
+        .await
+    }
+
+    /// Gives the nodes their time to hear of the recovery. From then on, no ID may repeat.
+    async fn let_nodes_hear(&mut self) -> anyhow::Result<()> {
+        wait(NODES_HEAR_WITHIN).await;
+        self.wait_until_servers_hear_leader().await?;
+        self.history.record(Event::LossKnown);
+        let sentinel = Target { name: SENTINEL.to_owned(), is_ordered: true };
+        for server in self.machines.servers() {
+            self.callers.draw(&server, &sentinel, 1, &mut self.random).await;
+        }
+        self.idle(1_500).await;
+        Ok(())
+    }
+}
