@@ -130,6 +130,17 @@ impl RecentEntries {
         self.positions.binary_search_by_key(&other.index, |own| own.index).is_ok_and(|at| self.positions[at] != other)
     }
 
+    /// Whether a log that has the entry `id` must differ from the entries that this member has applied.
+    pub(crate) fn excludes(&self, id: LogId) -> bool {
+        let at = self.positions.partition_point(|applied| applied.index < id.index);
+        match self.positions.get(at) {
+            Some(applied) if applied.index == id.index => applied.term != id.leader_id.term,
+            // The entry at that index is forgotten, but terms never fall within a log.
+            Some(later) => later.term < id.leader_id.term,
+            None => false,
+        }
+    }
+
     pub(crate) fn last(&self) -> Option<Position> {
         self.positions.back().copied()
     }

@@ -9,13 +9,15 @@
 
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::AppendEntriesRequest;
 use tokio::time::sleep;
 
 use super::Group;
 use super::poller::Answers;
 use crate::recent_entries::Progress;
-use crate::rpc::Hello;
-use crate::types::{Member, NodeId, StoredMembership};
+use crate::rpc::{Hello, Refusal, RefusalKind};
+use crate::types::{Member, NodeId, StoredMembership, TypeConfig};
 
 /// The pause between two attempts to report to members that have no leader.
 const REPORT_INTERVAL: Duration = Duration::from_millis(200);
@@ -66,6 +68,24 @@ impl Group {
             }
             sleep(REPORT_INTERVAL).await;
         }
+    }
+
+    /// Refuses the entries of a leader whose log differs from those that this member has applied.
+    ///
+    /// Such a leader can call before a poll has noticed the difference. openraft would then replace the entries, and
+    /// apply the later ones to a state that no other member has. The member would also lose its proof of the rollback.
+    pub(crate) fn check_shares_history(&self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Refusal> {
+        // A deposed leader may have other entries too, and must learn from openraft's answer that it was deposed.
+        if request.vote.leader_id.term < self.raft.metrics().borrow_watched().current_term {
+            return Ok(());
+        }
+        let recent_entries = self.state.recent_entries();
+        let mut ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
+        if ids.any(|id| recent_entries.excludes(id)) {
+            let node_id = self.identity.node_id;
+            return Err(Refusal::new(RefusalKind::Target, format!("node {node_id} has another history")));
+        }
+        Ok(())
     }
 
     fn has_recovered_later(&self, other: &Hello) -> bool {

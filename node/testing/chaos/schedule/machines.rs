@@ -24,7 +24,7 @@ use crate::sandbox::ENDS_WITH_ITS_PARENT;
 
 /// The number of the first member. There is room below it, so that the operator can try a lower one.
 const FIRST_NUMBER: u64 = 101;
-const CODE_KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
+const CODE_KEY: &str = "000102030405060708090a0b0c0d0e0f";
 /// The file of API keys, on each machine's disk.
 const KEYS_FILE: &str = "keys.jsonl";
 /// The file by which Stint tells its data from a copy.

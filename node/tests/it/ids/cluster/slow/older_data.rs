@@ -276,3 +276,34 @@ async fn a_member_with_a_later_snapshot_makes_the_others_recover_before_it_exits
     assert!(next_id(&node).await > RESTORED, "{said}");
     assert!(said.contains("different histories") && said.contains("replace this member"), "{said}");
 }
+
+#[tokio::test]
+async fn a_running_member_keeps_its_entries_until_it_has_made_a_leader_without_them_recover() {
+    let (mut cluster, node) = start().await;
+    let [leader, other, witness] = roles(&cluster).await;
+    for member in [leader, other] {
+        back_up(&cluster, member).await;
+    }
+    for _ in 0..20 {
+        next_id(&node).await;
+    }
+    cluster.wait_for_verdict(HEALTHY).await;
+    node.kill().await;
+    // The new leader's entries wait in this member's socket, and arrive before its next poll.
+    cluster.node(witness).signal(Signal::STOP);
+    for member in [leader, other] {
+        cluster.take(member).kill().await;
+        roll_back(&cluster, member).await;
+    }
+    for member in [leader, other] {
+        cluster.start(member, &[]).await;
+    }
+    let node = cluster.serve(2, &[]).await;
+    assert!(next_id(&node).await < RESTORED, "nobody knows of the rollback yet");
+
+    cluster.node(witness).signal(Signal::CONT);
+    assert_eq!(cluster.take(witness).ended().await, Some(1));
+    let log = cluster.log(&witness.to_string());
+    assert!(log.contains("different histories"), "{log}");
+    assert!(next_id(&node).await > RESTORED);
+}
