@@ -79,6 +79,9 @@ def ids(network: Network) -> None:
 
     service = roll_back(network, backup, service)
     change_ip_addresses(network, service)
+    # The member on id-3 then has another number than its host.
+    network.replace("id-3")
+    guide.follow("Replace a member")
     move(network, guide, service)
     lose_all_volumes(network, MOVED_MEMBERS)
     guide.expect_all_used()
