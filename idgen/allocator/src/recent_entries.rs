@@ -8,9 +8,7 @@
 //! The positions are kept only in memory. After a restart, a member collects them again while it applies the entries
 //! that follow its snapshot.
 
-use std::cmp::Ordering;
 use std::collections::VecDeque;
-use std::fmt::Write as _;
 
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
@@ -39,15 +37,15 @@ pub(crate) struct Position {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Progress {
     /// [`State::generation`]. It comes first in the order, because a recovery can follow a rollback to a lower index.
-    /// Older versions send none, nor the fields after `from_memory`.
-    pub(crate) generation: Option<u64>,
+    #[serde(with = "as_option")]
+    pub(crate) generation: u64,
     /// The last applied entry.
     pub(crate) position: Position,
     /// How many commands the leader has answered from its windows in this term. They leave no trace in the log.
     pub(crate) from_memory: u64,
     /// How often the floors have changed below which nodes must drop their IDs.
     pub(crate) revocations: u64,
-    /// A random number for each time that a member leads, because terms repeat after a rollback. 0 if it is unknown.
+    /// A random number for each time that a member leads, because terms repeat after a rollback.
     pub(crate) run: u64,
 }
 
@@ -79,28 +77,34 @@ impl Progress {
         let mut next = || numbers.next()?;
         let position =
             Position { index: next()?, term: next()?, clock_ms: next()?, last_grant: next()?, restored_at_ms: next()? };
-        let (from_memory, generation) = (next().unwrap_or(0), next());
-        Some(Self { position, from_memory, generation, revocations: next().unwrap_or(0), run: next().unwrap_or(0) })
+        Some(Self { position, from_memory: next()?, generation: next()?, revocations: next()?, run: next()? })
     }
 
     /// Adds the progress to the headers, if it is known.
     pub(crate) fn put_into(progress: Option<Self>, headers: &mut HeaderMap) {
         if let Some(Self { generation, position, from_memory, revocations, run }) = progress {
             let Position { index, term, clock_ms, last_grant, restored_at_ms } = position;
-            let mut text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}-{from_memory}");
-            if let Some(generation) = generation {
-                let _ = write!(text, "-{generation}-{revocations}-{run}");
-            }
+            let text = format!(
+                "{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}-{from_memory}-{generation}-{revocations}-{run}"
+            );
             headers.insert(POSITION, text.try_into().expect("digits and hyphens fit into a header"));
         }
     }
+}
 
-    /// Which of the two has the later recovery. If an older version has passed one of them on, the clocks must tell.
-    pub(crate) fn compare_recoveries(&self, other: &Self) -> Ordering {
-        match (self.generation, other.generation) {
-            (Some(own), Some(others)) => own.cmp(&others),
-            _ => self.position.restored_at_ms.cmp(&other.position.restored_at_ms),
-        }
+/// In calls, the generation has the form of an `Option`. Postcard has no field names, so members and nodes of different
+/// releases must agree on each byte.
+mod as_option {
+    use serde::de::Error as _;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    pub(super) fn serialize<S: Serializer>(generation: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_some(generation)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+        Option::deserialize(deserializer)?.ok_or_else(|| D::Error::missing_field("generation"))
     }
 }
 
@@ -109,7 +113,7 @@ impl RecentEntries {
     pub(crate) fn note(&mut self, id: LogId, state: &State) {
         let position = Position::after(id, state);
         let revocations = state.revoked_floors().changes;
-        let generation = Some(state.generation());
+        let generation = state.generation();
         self.progress = Some(Progress { generation, position, from_memory: 0, revocations, run: 0 });
         self.push(position);
     }
@@ -153,7 +157,7 @@ impl RecentEntries {
     pub(crate) fn has_skipped_too_little_for(&self, seen: Progress) -> bool {
         let Some(own) = self.progress else { return false };
         let recovered_at_ms = own.position.restored_at_ms;
-        let skipped_since = own.generation.unwrap_or(0).saturating_sub(seen.generation.unwrap_or(0));
+        let skipped_since = own.generation.saturating_sub(seen.generation);
         if seen.position.clock_ms <= recovered_at_ms || skipped_since >= Loss::Unknown.skipped_ids(recovered_at_ms) {
             return false;
         }
@@ -191,6 +195,14 @@ mod tests {
 
     fn position(term: u64, index: u64, clock_ms: u64) -> Position {
         Position { index, term, clock_ms, last_grant: 0, restored_at_ms: 0 }
+    }
+
+    #[test]
+    fn a_progress_keeps_its_bytes_in_calls() {
+        let progress = Progress { generation: 9, position: position(2, 3, 4), from_memory: 5, revocations: 6, run: 7 };
+        let bytes = [1, 9, 3, 2, 4, 0, 0, 5, 6, 7];
+        assert_eq!(postcard::to_vec(&progress).unwrap(), bytes);
+        assert_eq!(postcard::from_bytes_exact::<Progress>(&bytes).unwrap(), progress);
     }
 
     #[test]

@@ -43,8 +43,6 @@ pub(crate) enum Verdict {
     Settled,
     /// It comes from a restored copy that runs beside this group.
     OfCopy,
-    /// The leader runs an older version.
-    Unchecked,
 }
 
 /// The way to the leader: a node's client, or the group itself.
@@ -142,13 +140,12 @@ impl<C: Contact> Tokens<C> {
         let _asking = self.asking.lock().await;
         for _ in 0..MAX_PRESENTED {
             let Some(progress) = self.sort_again(presented) else { break };
-            if self.contact.known_progress().is_none_or(|known| known.generation.is_none()) {
+            if self.contact.known_progress().is_none() {
                 break;
             }
             let index = match self.contact.verify(progress, api_key).await? {
                 Verdict::Settled => progress.position.index,
                 Verdict::OfCopy => u64::MAX,
-                Verdict::Unchecked => break,
             };
             let mut verdicts = self.verdicts.lock();
             if verdicts.len() == MAX_VERDICTS {
@@ -164,7 +161,7 @@ impl<C: Contact> Tokens<C> {
         if let Some((_, token)) = self.own.lock().as_ref().filter(|(own, _)| *own == progress) {
             return Some(token.clone());
         }
-        let token = self.contact.seal()?.write(progress)?;
+        let token = self.contact.seal()?.write(progress);
         *self.own.lock() = Some((progress, token.clone()));
         Some(token)
     }

@@ -98,7 +98,7 @@ impl Group {
         let Some(own) = self.progress() else { return false };
         let answer = self.peers.report(&other.address, own, self.proposer.submit_timeout).await;
         let leaders = answer.ok().and_then(|answer| Progress::of_headers(answer.headers()));
-        leaders.is_some_and(|leaders| leaders.compare_recoveries(&own).is_gt())
+        leaders.is_some_and(|leaders| leaders.generation > own.generation)
     }
 }
 

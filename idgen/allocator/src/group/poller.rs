@@ -104,11 +104,6 @@ impl PeerPoller {
         (node_id, hello)
     }
 
-    /// Whether a member has said that it can't read log entries of this version.
-    pub(super) fn knows_older_than(&self, entry_version: u8) -> bool {
-        self.last.lock().values().any(|(hello, _)| !hello.reads(entry_version))
-    }
-
     /// Whether the member's last answer says that its data may lack entries or has diverged.
     pub(super) fn is_recovering(&self, node_id: NodeId) -> bool {
         self.last

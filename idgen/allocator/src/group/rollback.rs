@@ -31,9 +31,9 @@ impl Group {
 
     /// Like [`Self::check_for_rollback`]. `api_key` names the caller, if the progress comes from its token.
     pub(super) async fn check_witness(&self, seen: Progress, api_key: Option<String>) -> Result<(), CoordinationError> {
-        // Another leader can have had the same term before a rollback. Older nodes don't name the run.
-        let may_be_own = seen.run == 0 || seen.run == self.run_in(seen.position.term);
-        if may_be_own && self.proposer.windows.lock().notice_rollback(seen.position.term, seen.from_memory) {
+        // Another leader can have had the same term before a rollback.
+        let is_own = seen.run == self.run_in(seen.position.term);
+        if is_own && self.proposer.windows.lock().notice_rollback(seen.position.term, seen.from_memory) {
             tracing::error!("a node has got ordered IDs that this leader has forgotten: its machine was rolled back");
         }
         if self.lost_since_ms(seen).is_none() {
@@ -49,7 +49,7 @@ impl Group {
         let Some(since_ms) = self.confirm_loss(|| self.lost_since_ms(seen)).await? else { return Ok(()) };
         self.skip_lost_since(since_ms, seen, api_key).await?;
         // The lost entries may include recoveries, which had skipped further than this one.
-        while seen.generation >= Some(self.state.generation()) {
+        while seen.generation >= self.state.generation() {
             self.proposer.propose(None, self.proposer.skip_for(Loss::Unknown, None).await).await?;
         }
         Ok(())
@@ -65,7 +65,7 @@ impl Group {
         let _recovering = self.recovering.lock().await;
         let Some(since_ms) = self.confirm_loss(lost_since_ms).await? else { return Ok(()) };
         // If the lost entries include a recovery, the one skip that is allowed must be the largest.
-        let has_lost_recovery = token.generation > Some(self.state.generation());
+        let has_lost_recovery = token.generation > self.state.generation();
         let since_ms = if has_lost_recovery { 0 } else { since_ms };
         self.skip_lost_since(since_ms, token, Some(NO_VALID_KEY.to_owned())).await
     }
@@ -125,7 +125,7 @@ impl Group {
     /// `None` if a later recovery has already skipped their IDs.
     fn lost_since_ms(&self, seen: Progress) -> Option<u64> {
         let recent_entries = self.state.recent_entries();
-        match recent_entries.progress().map_or(Ordering::Greater, |own| seen.compare_recoveries(&own)) {
+        match recent_entries.progress().map_or(Ordering::Greater, |own| seen.generation.cmp(&own.generation)) {
             Ordering::Less if recent_entries.has_skipped_too_little_for(seen) => Some(0),
             Ordering::Less => None,
             Ordering::Equal => recent_entries.lacks_since_ms(seen.position),

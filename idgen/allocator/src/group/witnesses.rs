@@ -8,7 +8,6 @@
 use async_trait::async_trait;
 
 use super::Group;
-use crate::channel::CallError;
 use crate::codec::{decode_record, encode_record};
 use crate::ports::coordination::CoordinationError;
 use crate::recent_entries::Progress;
@@ -27,14 +26,9 @@ impl Group {
         let within = self.proposer.submit_timeout;
         if may_forward && let Some(asked) = self.ask_leader(path::WITNESS, seen, encode_record(&request), within).await
         {
-            return match asked {
-                Err(CallError::NoSuchCall { .. }) => Ok((Verdict::Unchecked, None)),
-                answer => {
-                    let answer = answer?;
-                    let verdict = decode_record(answer.body()).map_err(CoordinationError::unavailable)?;
-                    Ok((verdict, Progress::of_headers(answer.headers())))
-                }
-            };
+            let answer = asked?;
+            let verdict = decode_record(answer.body()).map_err(CoordinationError::unavailable)?;
+            return Ok((verdict, Progress::of_headers(answer.headers())));
         }
         // Only a leader may say that the log has an entry: a follower can have escaped the rollback of the others.
         self.leading().ok_or_else(|| CoordinationError::unavailable("this member doesn't lead"))?;

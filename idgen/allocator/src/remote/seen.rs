@@ -59,8 +59,8 @@ impl Seen {
     /// an answer names the recovery, although its IDs may be repeated ones.
     fn replace(&self, progress: &mut Option<Progress>, new: Progress) {
         let is_news = match progress {
-            Some(known) => known.compare_recoveries(&new).is_ne(),
-            None => new.position.restored_at_ms > 0,
+            Some(known) => known.generation != new.generation,
+            None => new.generation > 0,
         };
         if is_news {
             self.recoveries.fetch_add(1, Ordering::Release);

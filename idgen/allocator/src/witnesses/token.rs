@@ -60,15 +60,15 @@ impl Seal {
         crate::rpc::put(headers, KEY, &self.key.to_string());
     }
 
-    /// The token for a progress. `None` if it comes from an older version, which can't check tokens.
-    pub(super) fn write(self, progress: Progress) -> Option<HeaderValue> {
+    /// The token for a progress.
+    pub(super) fn write(self, progress: Progress) -> HeaderValue {
         let Progress { generation, position, from_memory, run, .. } = progress;
-        let claim = Claim { run, generation: generation?, position, from_memory };
+        let claim = Claim { run, generation, position, from_memory };
         let mut bytes = [0; MAX_BYTES];
         let length = postcard::to_slice(&(self.group, claim), &mut bytes).expect("the longest numbers fit").len();
         let mac = self.mac(&bytes[..length]).to_le_bytes();
         bytes[length..][..MAC_BYTES].copy_from_slice(&mac);
-        URL_SAFE_NO_PAD.encode(&bytes[..length + MAC_BYTES]).try_into().ok()
+        URL_SAFE_NO_PAD.encode(&bytes[..length + MAC_BYTES]).try_into().expect("base64 fits into a header")
     }
 
     pub(super) fn read(seal: Option<Self>, text: &str) -> Token {
@@ -80,7 +80,7 @@ impl Seal {
         match seal.filter(|seal| seal.group == group) {
             None => Token::Foreign(group),
             Some(seal) if seal.mac(signed) == u64::from_le_bytes(*mac) => {
-                Token::Own(Progress { generation: Some(generation), position, from_memory, revocations: 0, run })
+                Token::Own(Progress { generation, position, from_memory, revocations: 0, run })
             }
             Some(_) => Token::Invalid,
         }
@@ -111,7 +111,7 @@ mod tests {
     fn a_token_is_read_only_unchanged_and_by_its_own_group() {
         let seal = Seal::new(&"a".repeat(32), 1);
         for progress in [0, 1_800_000_000_000, u64::MAX].map(progress) {
-            let token = seal.unwrap().write(progress).unwrap();
+            let token = seal.unwrap().write(progress);
             let token = token.to_str().unwrap();
             assert!(token.len() <= 120, "{token}");
             assert_eq!(Seal::read(seal, token), Token::Own(progress));

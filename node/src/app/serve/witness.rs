@@ -71,12 +71,8 @@ impl StoredToken {
         };
         while self.present(&stored).await.is_none() {
             sleep(RETRY_INTERVAL).await;
-            // A command that changes nothing makes contact with the leader. If that brings no token, the leader runs an
-            // older version and can't check one.
-            let has_leader = self.allocator.submit(Command::RaiseTimeline { timeline: 0 }).await.is_ok();
-            if has_leader && self.witnesses.answer(&Presented::default()).is_none() {
-                break;
-            }
+            // A command that changes nothing makes contact with the leader.
+            let _ = self.allocator.submit(Command::RaiseTimeline { timeline: 0 }).await;
         }
         drop(held);
     }

@@ -71,7 +71,7 @@ impl Proposer {
         }
     }
 
-    /// Rewrites a new floor as [`Command::RevokeBelow`] if nodes may have blocks below it, unless a member is too old.
+    /// Rewrites a new floor as [`Command::RevokeBelow`] if nodes may have blocks below it.
     /// Seeds are for unused namespaces, so they stay as they are. Nodes only read the floor of `links` in this way.
     pub(super) fn guard_floors(&self, commands: &mut [Command]) {
         let mut follows_grant = false;
@@ -84,10 +84,9 @@ impl Proposer {
                 let is_used = replica.state.namespace(namespace).is_some_and(|it| it.totals.granted > 0);
                 (is_used || follows_grant) && !replica.state.is_ordered(namespace) && !namespace.is_links()
             });
-            let resume = matches!(command, Command::Resume { .. });
-            let revoking = Command::RevokeBelow { namespace: namespace.clone(), floor: *floor, resume };
-            if may_have_blocks && !self.poller.knows_older_than(revoking.entry_version()) {
-                *command = revoking;
+            if may_have_blocks {
+                let resume = matches!(command, Command::Resume { .. });
+                *command = Command::RevokeBelow { namespace: namespace.clone(), floor: *floor, resume };
             }
         }
     }
@@ -126,10 +125,7 @@ impl Proposer {
             Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
             Loss::Copy | Loss::Unknown => Loss::Unknown,
         };
-        // Fall back on an older command only if a member is known to need it. Recovery can't wait for a member that is
-        // down: if that member runs an older version, it needs an upgrade to catch up.
-        let command = Command::RecoverFrom { loss, witness };
-        if self.poller.knows_older_than(command.entry_version()) { Command::Recover(loss) } else { command }
+        Command::RecoverFrom { loss, witness }
     }
 
     /// Whether grants may be missing from the log, because all members were down and may have been restored with older
