@@ -7,14 +7,14 @@ use stint_idgen::allocator::{Command, Refusal};
 
 use super::Group;
 
-/// The version of log entries that every member can read: that of Stint 0.1.1, the oldest that may run in a group.
-const OLDEST_RUNNING: u8 = 10;
+/// The version of log entries that every member can read: that of Stint 0.1.21, the oldest that may run in a group.
+const OLDEST_RUNNING: u8 = 12;
 
 impl Group {
     /// The refusal of `command`, if a member may be unable to read it.
     pub(super) async fn unreadable_for_a_member(&self, command: &Command) -> Option<Refusal> {
         let version = command.entry_version();
-        if version <= OLDEST_RUNNING || version <= self.state.read(|replica| replica.state.used_entry_version()) {
+        if version <= OLDEST_RUNNING {
             return None;
         }
         let mut answers = self.poller.ask().await.into_iter();

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::ChangeMembers;
-use stint_idgen::allocator::{Command, Refusal, Reply};
+use stint_idgen::allocator::{Command, Reply};
 use stint_idgen::snowflake::Epoch;
 use stint_testbed::wait_for;
 
@@ -162,20 +162,15 @@ async fn without_a_quorum_commands_fail_and_after_its_return_they_succeed() {
 }
 
 #[tokio::test]
-async fn only_the_first_command_of_a_newer_format_needs_every_member() {
+async fn a_new_group_takes_its_first_command_of_each_kind_while_a_member_is_down() {
     let mut cluster = TestCluster::found(3).await;
     let holder = cluster.holder();
     let answer = async |command: Command| wait_for("a reply", async || holder.submit(command.clone()).await.ok()).await;
-    let is_accepted = async || !matches!(answer(Command::NoteExport).await, Reply::Refused(_));
     cluster.stop_node(3).await;
     cluster.wait_for_leader().await;
-    assert_eq!(answer(Command::NoteExport).await, Reply::Refused(Refusal::MemberIsOlder(3)));
+    let noted = answer(Command::NoteExport).await;
+    assert!(!matches!(noted, Reply::Refused(_)), "{noted:?}");
     assert_eq!(answer(Command::MoveEpoch { epoch: Epoch::new(1_420_070_400_000).unwrap() }).await, Reply::EpochMoved);
-    cluster.start_node(3, false);
-    wait_for("the note", async || is_accepted().await.then_some(())).await;
-    let follower = cluster.leader().await % 3 + 1;
-    cluster.stop_node(follower).await;
-    assert!(is_accepted().await);
     cluster.stop().await;
 }
 

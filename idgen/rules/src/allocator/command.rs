@@ -7,7 +7,6 @@ mod v1;
 
 use serde::{Deserialize, Serialize};
 
-use super::export::Part;
 use super::wire::{self, DecodeError};
 use super::{GrantId, ImportStep, LeaseId, NamespaceName, NamespaceSpec, Period, Shape};
 use crate::scramble::ScrambleKey;
@@ -345,49 +344,15 @@ pub struct Stamped {
 impl Command {
     /// Encodes the command to send it to another node: a version byte, followed by postcard.
     pub fn encode(&self) -> Vec<u8> {
-        wire::encode(COMMAND_VERSION - self.versions_behind(), self)
+        wire::encode(COMMAND_VERSION, self)
     }
 
-    /// The oldest version of log entries that has this command.
+    /// The version of log entries that a member must be able to read for this command.
+    ///
+    /// When you raise [`ENTRY_VERSION`], keep the previous version for the existing commands, here and in
+    /// [`Self::encode`]. Members of the previous release can then go on reading them during an upgrade.
     pub const fn entry_version(&self) -> u8 {
-        ENTRY_VERSION - self.versions_behind()
-    }
-
-    /// How far the oldest version that supports this command is behind the current one. Commands and entries are
-    /// encoded in that version, so that old and new members can work together during an upgrade.
-    const fn versions_behind(&self) -> u8 {
-        match self {
-            Self::LowerLimit { .. }
-            | Self::SetRetired { .. }
-            | Self::NoteExport
-            | Self::Import(ImportStep { part: Part::Retired(_), .. }) => 0,
-            Self::RevokeBelow { .. }
-            | Self::RecoverFrom { .. }
-            | Self::ImportFrom { .. }
-            | Self::Pool { action: PoolAction::Resume, .. } => 1,
-            Self::TakeCompact { .. }
-            | Self::Create { creation: Creation::CompactCounter { .. } | Creation::CompactPattern { .. }, .. }
-            | Self::Import(ImportStep { part: Part::WithCompact(_), .. }) => 2,
-            Self::Create { .. } => 3,
-            Self::CreateShapedNamespace { .. }
-            | Self::GrantScrambled { .. }
-            | Self::TakeScrambled { .. }
-            | Self::TakeInPeriod { .. }
-            | Self::Pattern { .. }
-            | Self::BeginNamespace { .. }
-            | Self::Import(ImportStep { part: Part::More(_), .. }) => 4,
-            Self::Recover(_)
-            | Self::Pause { .. }
-            | Self::Resume { .. }
-            | Self::RaiseLimit { .. }
-            | Self::ResetTime
-            | Self::Import(_) => 5,
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 6,
-            Self::Restore | Self::Repair => 7,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 8,
-            Self::SkipAhead { .. } => 9,
-            _ => 10,
-        }
+        ENTRY_VERSION
     }
 
     /// Decodes a command.

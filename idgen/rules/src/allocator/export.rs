@@ -23,8 +23,8 @@ pub struct Export {
     pub(super) group: ExportedGroup,
     pub(super) namespaces: Vec<ExportedNamespace>,
     pub(super) pools: Vec<ExportedPool>,
-    /// The newer kinds of namespaces, and patterns such as `tickets.*`. Omitted if empty, so that older versions can
-    /// read the export and get the same checksum.
+    /// The newer kinds of namespaces, and patterns such as `tickets.*`. Omitted if empty, because the checksums of
+    /// stored exports were computed without it.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "unless_left_out")]
     pub(super) more: Vec<More>,
 }
@@ -189,11 +189,6 @@ impl Export {
 
     fn all_namespaces(&self) -> impl Iterator<Item = &ExportedNamespace> {
         self.namespaces.iter().chain(self.more.iter().filter_map(More::namespace))
-    }
-
-    /// Whether the export has a compact namespace or pattern, which older versions can't read.
-    pub fn has_compact(&self) -> bool {
-        self.more.iter().any(More::is_compact)
     }
 
     /// The names of the retired namespaces.

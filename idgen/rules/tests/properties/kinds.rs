@@ -270,8 +270,8 @@ fn commands_are_pinned() {
         (pattern("a.", PatternAction::Resume(9)), b"\x1b\x02a.\x04\x09"),
         (Command::BeginNamespace { name: name("a") }, b"\x1c\x01a"),
     ] {
-        assert_eq!(command.encode(), [&b"\x07"[..], bytes].concat());
-        assert_eq!(Stamped { at_ms: 0, command }.encode(), [&b"\x08\x00"[..], bytes].concat());
+        assert_eq!(command.encode(), [&b"\x0b"[..], bytes].concat());
+        assert_eq!(Stamped { at_ms: 0, command }.encode(), [&b"\x0c\x00"[..], bytes].concat());
     }
 }
 
@@ -289,8 +289,8 @@ fn creations_are_pinned() {
         let (creation, _) = older.creation().unwrap();
         assert_eq!(creation.clone().request(false), older);
         let command = creation.request(true);
-        assert_eq!(command.encode(), [&b"\x08"[..], bytes].concat());
-        assert_eq!(Stamped { at_ms: 0, command }.encode(), [&b"\x09\x00"[..], bytes].concat());
+        assert_eq!(command.encode(), [&b"\x0b"[..], bytes].concat());
+        assert_eq!(Stamped { at_ms: 0, command }.encode(), [&b"\x0c\x00"[..], bytes].concat());
     }
 }
 

@@ -101,11 +101,6 @@ impl State {
         Some(leases.collect())
     }
 
-    /// Whether `command` is the first to use pools of worker IDs or the epoch. Older versions can't read such commands.
-    pub fn is_first_for_pools(&self, command: &Command) -> bool {
-        matches!(command, Command::Pool { .. } | Command::MoveEpoch { .. }) && self.pools == Pools::default()
-    }
-
     /// The refusal of a service's request for a lease, shortly after a loss. Only the leader checks this.
     ///
     /// The state may have lost the leases of services that are still running, and would lease their worker IDs again.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::State;
 use super::holders::bounded_label;
 use super::imports::Import;
-use super::notices::{NoticedRollback, Notices};
+use super::notices::NoticedRollback;
 use super::skips::SkipSize;
 use super::workers::MAX_WAIT_MS;
 use crate::allocator::stamp::MAX_DRIFT_MS;
@@ -54,19 +54,6 @@ impl State {
     /// say, so it tells which of two states has recovered later. It is 0 before the first one.
     pub const fn generation(&self) -> u64 {
         self.restores.skipped.saturating_add(self.restores.repaired)
-    }
-
-    /// The highest version of log entries whose features this state uses. All members can therefore read that version.
-    pub fn used_entry_version(&self) -> u8 {
-        match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
-            _ if self.has_retired_or_exported() => 12,
-            _ if self.notices != Notices::default() => 11,
-            _ if !self.compact.is_empty() => 10,
-            _ if self.has_shapes_or_patterns() => 8,
-            (false, _) => 7,
-            (true, false) => 6,
-            (true, true) => 1,
-        }
     }
 
     pub(super) fn has_retired_or_exported(&self) -> bool {

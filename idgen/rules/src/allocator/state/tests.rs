@@ -314,24 +314,28 @@ fn snapshots_are_pinned() {
     assert_eq!(State::decode(&State::default().encode()), Ok(State::default()));
 }
 
+/// Checks that the `stored` bytes still mean this entry, and that only the version before them has changed since.
+fn assert_pinned(entry: &Stamped, stored: &[u8]) {
+    assert_eq!(Stamped::decode(stored).as_ref(), Ok(entry));
+    assert_eq!(entry.encode(), [&[12], &stored[1..]].concat());
+}
+
 #[test]
 fn log_entries_are_pinned() {
     let entry = Stamped { at_ms: 300, command: ask("links", 10, 1, 2) };
     let bytes = b"\x02\xac\x02\x01\x05links\x0a\x01\x01a\x02";
     let bytes_v1 = b"\x01\xac\x02\x01\x05links\x0a\x01\x01a\x02";
-    assert_eq!(entry.encode(), bytes);
-    assert_eq!([bytes, bytes_v1].map(|bytes| Stamped::decode(bytes)), [Ok(entry.clone()), Ok(entry)]);
+    assert_pinned(&entry, bytes);
+    assert_eq!(Stamped::decode(bytes_v1), Ok(entry));
     let made = Stamped { at_ms: 1, command: create("a", spec(1, 2, 3)) };
-    assert_eq!(made.encode(), b"\x02\x01\x00\x01a\x01\x02\x03\x01\x00\x00");
+    assert_pinned(&made, b"\x02\x01\x00\x01a\x01\x02\x03\x01\x00\x00");
     assert_eq!(Stamped::decode(b"\x01\x01\x00\x01a\x01\x02\x03"), Ok(made));
     let lease = Command::LeaseWorker { holder: HolderId(1), label: "a".into(), request: 2, duration_ms: 300 };
-    assert_eq!(Stamped { at_ms: 300, command: lease }.encode(), b"\x02\xac\x02\x05\x01\x01a\x02\xac\x02");
+    assert_pinned(&Stamped { at_ms: 300, command: lease }, b"\x02\xac\x02\x05\x01\x01a\x02\xac\x02");
     let skip = Stamped { at_ms: 300, command: Command::SkipAhead { restored: true } };
-    let bytes = b"\x03\xac\x02\x0a\x01";
-    assert_eq!((skip.encode().as_slice(), Stamped::decode(bytes)), (&bytes[..], Ok(skip)));
+    assert_pinned(&skip, b"\x03\xac\x02\x0a\x01");
     for (command, bytes) in [(Command::Restore, b"\x05\xac\x02\x0d"), (Command::Repair, b"\x05\xac\x02\x0e")] {
-        let entry = Stamped { at_ms: 300, command };
-        assert_eq!((&entry.encode()[..], Stamped::decode(bytes)), (&bytes[..], Ok(entry)));
+        assert_pinned(&Stamped { at_ms: 300, command }, bytes);
     }
     let witness = Some(crate::allocator::Witness { clock_ms: 9, api_key: Some("k".to_owned()) });
     for (command, bytes) in [
@@ -349,7 +353,7 @@ fn log_entries_are_pinned() {
         (Command::ResetTime, b"\x07\x00\x15"),
         (State::default().export(0).unwrap().import_commands().pop().unwrap(), b"\x07\x00\x16\x00\x03"),
     ] {
-        assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);
+        assert_pinned(&Stamped { at_ms: 0, command }, bytes);
     }
     assert_eq!(Stamped::decode(b"\x0d\xac"), Err(DecodeError::Newer { found: 13, supported: 12 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
@@ -363,7 +367,8 @@ fn commands_between_nodes_are_pinned() {
     for (command, bytes) in
         [(ask("links", 10, 1, 2), &b"\x01\x01\x05links\x0a\x01\x01a\x02"[..]), (admit, b"\x01\x09\x07\xac\x02")]
     {
-        assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
+        assert_eq!(command.encode(), [&[11], &bytes[1..]].concat());
+        assert_eq!(Command::decode(bytes), Ok(command));
     }
     assert_eq!(Command::decode(b"\x0c\x09"), Err(DecodeError::Newer { found: 12, supported: 11 }));
     assert_matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. }));
@@ -432,7 +437,7 @@ fn an_ordered_namespace_grants_no_blocks_and_stays_ordered_in_snapshots() {
         assert_eq!(apply(&mut state, 0, command), Reply::Refused(refusal));
     }
     assert_eq!(apply(&mut state, 0, take("events", 10)), Reply::Taken(range(1, 11)));
-    assert_eq!(Stamped { at_ms: 1, command: take("a", 2) }.encode(), b"\x04\x01\x0c\x01a\x02");
+    assert_pinned(&Stamped { at_ms: 1, command: take("a", 2) }, b"\x04\x01\x0c\x01a\x02");
 }
 
 #[test]

@@ -246,9 +246,9 @@ impl Operator {
     }
 }
 
-/// Retries a command until it is answered, also after `MemberIsOlder`, which a starting member can cause.
+/// Retries a command until it is answered.
 async fn submit_until_answered(allocator: &dyn Allocator, command: Command) {
-    while let Err(_) | Ok(Reply::Refused(Refusal::MemberIsOlder(_))) = allocator.submit(command.clone()).await {
+    while allocator.submit(command.clone()).await.is_err() {
         sleep(Duration::from_millis(50)).await;
     }
 }

@@ -79,7 +79,6 @@ fn every_loss_pauses_instead_of_skipping() {
 #[test]
 fn an_import_pauses_instead_of_skipping() {
     let (commands, mut state) = (used().export(NOW_MS).unwrap().import_commands(), State::default());
-    assert_eq!(commands.iter().map(Command::entry_version).max(), Some(10));
     for command in commands.into_iter().flat_map(|command| [command.clone(), command]) {
         assert_eq!(apply(&mut state, command), Reply::Imported);
     }
@@ -110,8 +109,7 @@ fn the_commands_of_older_nodes_are_refused_and_older_members_see_a_newer_format(
         assert_matches!(apply(&mut state, command), Reply::Refused(_));
     }
     for command in creations().map(Command::from) {
-        assert_eq!(command.entry_version(), 10);
         assert!(!matches!(apply(&mut state, command), Reply::Refused(_)));
     }
-    assert_eq!((state.encode()[0], state.used_entry_version()), (8, 10));
+    assert_eq!(state.encode()[0], 8);
 }

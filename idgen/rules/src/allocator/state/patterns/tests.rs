@@ -109,7 +109,6 @@ fn an_export_without_patterns_and_shapes_has_the_form_of_older_versions() {
     let export = plain.state.export(plain.now_ms).unwrap();
     let older = postcard::to_vec(&(&export.group, &export.namespaces, &export.pools)).unwrap();
     assert_eq!(postcard::to_vec(&export).unwrap(), older);
-    assert_eq!(plain.imported_at(plain.now_ms).state.used_entry_version(), 7);
     let newer = postcard::to_vec(&group().state.export(u64::MAX).unwrap()).unwrap();
     assert!(postcard::from_bytes::<crate::allocator::Export>(&newer[..newer.len() - 1]).is_err(), "cut short");
 }

@@ -134,15 +134,12 @@ fn the_epoch_only_moves_earlier_and_arrives_with_leases_and_renewals() {
 }
 
 #[test]
-fn older_members_can_read_everything_until_a_pool_or_the_epoch_is_set() {
+fn the_command_for_pools_is_pinned() {
     let mut cluster = Cluster::default();
-    let lease = cluster.lease("snowflake").unwrap();
-    for command in [cluster.request("snowflake"), renewal("snowflake", lease), release("snowflake", lease)] {
-        assert_eq!(command.encode()[0], 1);
-    }
+    cluster.lease("snowflake").unwrap();
     assert_eq!(cluster.state.encode()[0], 2);
     let resize = Stamped { at_ms: 1, command: command("snowflake", PoolAction::Resize(WorkerRange::default())) };
-    assert_eq!(resize.encode(), b"\x06\x01\x0f\x09snowflake\x01\x00\x80\x08");
+    assert_eq!(resize.encode(), b"\x0c\x01\x0f\x09snowflake\x01\x00\x80\x08");
     cluster.apply(resize.command);
     assert_eq!(cluster.state.encode()[0], 5);
 }

@@ -138,7 +138,6 @@ fn commands_of_older_nodes_get_nothing_from_a_namespace_with_a_shape() {
     let wrong = Command::TakeScrambled { namespace: name("daily"), count: 1, fingerprint: KEY.fingerprint() };
     assert_eq!(first(group.apply(wrong)), Err(Refusal::OtherShape(name("daily"))));
     assert_eq!(group.apply(scrambled("tiny", 5, KEY)), Reply::Refused(Refusal::BadShape));
-    assert_eq!((daily().entry_version(), group.state.used_entry_version()), (8, 8));
 }
 
 #[test]

@@ -27,14 +27,6 @@ use crate::client::{Console, GroupAccess};
 
 /// The version of the file.
 const FORMAT: u32 = 4;
-/// The file version that is written if no namespace is retired, so that older releases can read the file.
-const UNRETIRED_FORMAT: u32 = 3;
-/// The file version that is written if no namespace has the setting `compact`, so that older releases
-/// can read the file.
-const UNCOMPACT_FORMAT: u32 = 2;
-/// The file version without the state's field `more`. It is written while `more` is empty, so that older
-/// programs can read the file.
-const PLAIN_FORMAT: u32 = 1;
 /// How long the allocators may take to record the time of an export.
 const NOTED_WITHIN: Duration = Duration::from_secs(5);
 /// The largest file. With all 10,000 namespaces and all pools leased, an export has about 16 MB.
@@ -53,17 +45,8 @@ struct ExportFile<G> {
 pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
     let allocators = allocators(access)?;
     let export = allocators.export().await?;
-    let format = if !export.state.retired().is_empty() {
-        FORMAT
-    } else if export.state.has_compact() {
-        UNRETIRED_FORMAT
-    } else if serde_json::to_value(&export.state)?.get("more").is_some() {
-        UNCOMPACT_FORMAT
-    } else {
-        PLAIN_FORMAT
-    };
     let file = ExportFile {
-        format,
+        format: FORMAT,
         sha256: checksum(&export)?,
         applied_index: export.notes.applied_index,
         allocators: &export,
@@ -97,7 +80,7 @@ async fn record_time(allocators: &dyn Allocator) -> anyhow::Result<()> {
     tokio::time::timeout(NOTED_WITHIN, submit(allocators, Command::NoteExport))
         .await
         .ok()
-        .context("the leader is older, or doesn't answer")??;
+        .context("the leader doesn't answer")??;
     Ok(())
 }
 

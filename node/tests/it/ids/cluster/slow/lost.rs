@@ -99,7 +99,7 @@ async fn an_import_keeps_all_settings_and_refuses_what_could_repeat_ids() {
         (&new, export.clone(), "the exported group still answers"),
         (&new, export.replace("\"stride\": 8", "\"stride\": 9"), "its checksum doesn't match"),
         (&new, export[..200].to_owned(), "not a whole file"),
-        (&new, export.replace("\"format\": 1", "\"format\": 99"), "a newer version"),
+        (&new, export.replace("\"format\": 4", "\"format\": 99"), "a newer version"),
     ] {
         let line = import(into, text.as_bytes(), 1).await;
         assert!(line.contains(reason), "{line}");
