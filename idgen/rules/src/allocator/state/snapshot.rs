@@ -5,6 +5,9 @@
 
 mod v1;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
 use super::holders::label_is_bounded;
 use super::{MAX_NAMESPACES, MAX_WORKER_HOLDERS, Notices, Pools, Recovery, Restores, State};
 use crate::allocator::Reply;
@@ -14,28 +17,21 @@ use v1::StateV1;
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
 const STATE_VERSION: u8 = 10;
 
-/// The snapshot version written while no namespace is retired and no export was saved, so that older members can read
-/// it.
+// Each earlier version lacks the last part of the one after it.
 const UNRETIRED_VERSION: u8 = 9;
-/// The snapshot version written while there are no [`Notices`], so that older members can read it.
 const UNNOTICED_VERSION: u8 = 8;
-/// The snapshot version written while no namespace or pattern is compact (never skips IDs), so that older members can
-/// read it.
 const UNCOMPACT_VERSION: u8 = 7;
-/// The snapshot version written while there are no periodic or scrambled namespaces and no patterns, so that older
-/// members can read it.
 const UNSHAPED_VERSION: u8 = 6;
-/// The snapshot version written while [`Recovery`] is empty, so that older members can read it.
 const UNRECOVERED_VERSION: u8 = 5;
-/// The snapshot version written while no pool or epoch is set, so that older members can read it.
 const UNPOOLED_VERSION: u8 = 4;
-/// The snapshot version written until the first restore, so that older members can read it.
 const UNRESTORED_VERSION: u8 = 3;
-/// The snapshot version written while no namespace is ordered, so that older members can read it.
 const UNORDERED_VERSION: u8 = 2;
 
 impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
+    ///
+    /// This writes the oldest version that holds the state, because a member of 0.1.21 takes any other for damaged.
+    /// [`Self::decode`] doesn't depend on that, so a release that needn't run beside 0.1.21 can write only the newest.
     pub fn encode(&self) -> Vec<u8> {
         let Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, .. } = self;
         let up_to_notices = (self, ordered, restores, pools, recovery, shaped, patterns, compact, notices);
@@ -66,20 +62,7 @@ impl State {
     /// [`DecodeError::Newer`] if a newer version wrote it. [`DecodeError::Corrupt`] if it is damaged or breaks a rule.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let (version, body) = wire::version(STATE_VERSION, bytes)?;
-        let (mut state, again) = if version == v1::VERSION {
-            let old: StateV1 = wire::decode_body(body)?;
-            let again = wire::encode(v1::VERSION, &old);
-            (Self::from(old), again)
-        } else {
-            let state = Self::decode_body(version, body)?;
-            let again = state.encode();
-            (state, again)
-        };
-        // Maps with duplicate entries and numbers with unnecessary bytes can be decoded, but `encode` never writes
-        // them.
-        if again != bytes {
-            return Err(DecodeError::corrupt("encoding it again gives different bytes"));
-        }
+        let mut state = Self::decode_body(version, body)?;
         state
             .records
             .index()
@@ -91,36 +74,37 @@ impl State {
 
     fn decode_body(version: u8, body: &[u8]) -> Result<Self, DecodeError> {
         Ok(match version {
-            UNORDERED_VERSION => wire::decode_body(body)?,
-            UNRESTORED_VERSION => wire::decode_body(body).map(|(state, ordered)| Self { ordered, ..state })?,
+            v1::VERSION => decode_exactly::<StateV1>(body)?.into(),
+            UNORDERED_VERSION => decode_exactly(body)?,
+            UNRESTORED_VERSION => decode_exactly(body).map(|(state, ordered)| Self { ordered, ..state })?,
             UNPOOLED_VERSION => {
-                wire::decode_body(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?
+                decode_exactly(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?
             }
             UNRECOVERED_VERSION => {
-                let (state, ordered, restores, pools) = wire::decode_body(body)?;
+                let (state, ordered, restores, pools) = decode_exactly(body)?;
                 Self { ordered, restores, pools, ..state }
             }
             UNSHAPED_VERSION => {
-                let (state, ordered, restores, pools, recovery) = wire::decode_body(body)?;
+                let (state, ordered, restores, pools, recovery) = decode_exactly(body)?;
                 Self { ordered, restores, pools, recovery, ..state }
             }
             UNCOMPACT_VERSION => {
-                let (state, ordered, restores, pools, recovery, shaped, patterns) = wire::decode_body(body)?;
+                let (state, ordered, restores, pools, recovery, shaped, patterns) = decode_exactly(body)?;
                 Self { ordered, restores, pools, recovery, shaped, patterns, ..state }
             }
             UNRETIRED_VERSION => {
                 let (state, ordered, restores, pools, recovery, shaped, patterns, compact, notices) =
-                    wire::decode_body(body)?;
+                    decode_exactly(body)?;
                 Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, ..state }
             }
             STATE_VERSION => {
-                let (up_to_notices, retired, exported_at_ms) = wire::decode_body(body)?;
+                let (up_to_notices, retired, exported_at_ms) = decode_exactly(body)?;
                 let (state, ordered, restores, pools, recovery, shaped, patterns, compact, notices) = up_to_notices;
                 let state = Self { retired, exported_at_ms, ..state };
                 Self { ordered, restores, pools, recovery, shaped, patterns, compact, notices, ..state }
             }
             _ => {
-                let (state, ordered, restores, pools, recovery, shaped, patterns, compact) = wire::decode_body(body)?;
+                let (state, ordered, restores, pools, recovery, shaped, patterns, compact) = decode_exactly(body)?;
                 Self { ordered, restores, pools, recovery, shaped, patterns, compact, ..state }
             }
         })
@@ -175,5 +159,28 @@ impl State {
             }
         }
         Ok(())
+    }
+}
+
+/// Maps with duplicate entries and numbers with unnecessary bytes can be decoded, but no release has written them.
+fn decode_exactly<T: Serialize + DeserializeOwned>(body: &[u8]) -> Result<T, DecodeError> {
+    let value = wire::decode_body(body)?;
+    if wire::encode(STATE_VERSION, &value)[1..] != *body {
+        return Err(DecodeError::corrupt("encoding it again gives different bytes"));
+    }
+    Ok(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_version_is_accepted_even_if_an_older_one_would_hold_the_state() {
+        let state = State::default();
+        let State { ordered, restores, pools, recovery, shaped, patterns, compact, notices, .. } = &state;
+        let up_to_notices = (&state, ordered, restores, pools, recovery, shaped, patterns, compact, notices);
+        let snapshot = wire::encode(STATE_VERSION, &(up_to_notices, &state.retired, state.exported_at_ms));
+        assert_eq!(State::decode(&snapshot), Ok(state));
     }
 }
