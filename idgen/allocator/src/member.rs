@@ -130,7 +130,7 @@ impl AllocatorMember {
                 None
             },
             may_found_again: self.may_found_again(),
-            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
             label: self.group().and_then(|group| group.label()),
             leader_priority: self.group().map_or(0, |group| group.leader_priority()),
             uptime: self.group().map_or_default(|group| group.uptime()),
@@ -142,7 +142,7 @@ impl AllocatorMember {
             is_one_way: self.group().is_some_and(|group| group.is_one_way()),
             healthy_peers: self.group().map_or_default(|group| group.healthy_peers()),
             entry_version: ENTRY_VERSION,
-            clock_ms: Some(self.options.group.clock.unix_ms()),
+            clock_ms: self.options.group.clock.unix_ms(),
             recovery_state: self.group().map_or_default(|group| group.recovery_state()),
             position: self.group().and_then(|group| group.state().recent_entries().last()),
             has_other_history: self

@@ -323,7 +323,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {
-        export::decode(&self.ask(path::EXPORT_WITH_NOTES, Bytes::new(), self.patience).await?).map_err(unreadable)
+        export::decode(&self.ask(path::EXPORT, Bytes::new(), self.patience).await?).map_err(unreadable)
     }
 
     async fn still_running(&self, export: &GroupExport) -> Vec<String> {

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::{NamespaceName, Setting, WorkerPools};
+use stint_idgen::allocator::{NamespaceName, Setting};
 
 use super::recent_entries::{Position, Progress};
 use super::types::{Member, NodeId};
@@ -45,17 +45,15 @@ pub(crate) mod path {
     pub(crate) const AUDIT: &str = "/allocator/audit";
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";
     pub(crate) const PATTERN: &str = "/allocator/pattern";
-    pub(crate) const EXPORT: &str = "/allocator/export";
+    pub(crate) const EXPORT: &str = "/allocator/export?notes";
     pub(crate) const FLOORS: &str = "/allocator/floors";
     pub(crate) const WITNESS: &str = "/allocator/witness";
     pub(crate) const WITNESS_WITHOUT_KEY: &str = "/allocator/witness-without-key";
-    // Older members ignore the part after the `?`, and answer the plain call.
     pub(crate) const CURRENT_NAMESPACE: &str = "/allocator/namespace?current";
-    pub(crate) const EXPORT_WITH_NOTES: &str = "/allocator/export?notes";
 
     /// Whether the call's request or answer can have megabytes, whatever its question is.
     pub(crate) fn may_be_large(path: &str) -> bool {
-        matches!(path, SNAPSHOT | STATUS | LEASES | GRANTS | AUDIT | EXPORT | EXPORT_WITH_NOTES)
+        matches!(path, SNAPSHOT | STATUS | LEASES | GRANTS | AUDIT | EXPORT)
     }
 
     /// Whether the call carries commands for the log.
@@ -71,7 +69,8 @@ pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How a node describes itself to any caller, whether the node is empty or not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts, whose form older members must still read")]
+#[cfg_attr(test, derive(Default))]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Hello {
     pub(crate) node_id: NodeId,
     /// The identity of its data directory, 32 hex digits.
@@ -85,46 +84,38 @@ pub(crate) struct Hello {
     /// The peers with which the node will found a cluster at `stint cluster init`, if it waits for that.
     pub(crate) awaiting_init: Option<BTreeMap<NodeId, String>>,
     /// Whether it has a bootstrap flag and no `cluster.id`.
-    #[serde(default)]
     pub(crate) may_found_again: bool,
     /// The newest version of log entries that the node can read.
     pub(crate) entry_version: u8,
-    /// The node's wall clock, in Unix milliseconds. Not sent by older versions.
-    pub(crate) clock_ms: Option<u64>,
-    /// The free space on the node's disk. Not sent by older versions.
+    /// The node's wall clock, in Unix milliseconds.
+    pub(crate) clock_ms: u64,
+    /// The free space on the node's disk.
     pub(crate) free_bytes: Option<u64>,
-    /// How long a write to the node's disk takes. Not sent by older versions.
-    #[serde(default)]
+    /// How long a write to the node's disk takes.
     pub(crate) write_time: Duration,
     /// The node's leader, if that leader doesn't answer the node's calls.
     pub(crate) cannot_call: Option<NodeId>,
     /// Whether the node keeps receiving its leader's heartbeats, while its own calls to the leader fail.
-    #[serde(default)]
     pub(crate) is_one_way: bool,
-    /// The other members that answer the node, and could vote for it. Not sent by older versions.
-    #[serde(default)]
+    /// The other members that answer the node, and could vote for it.
     pub(crate) healthy_peers: BTreeSet<NodeId>,
-    #[serde(default, rename = "standing")]
+    #[serde(rename = "standing")]
     pub(crate) recovery_state: RecoveryState,
     /// The node's last applied entry.
     pub(crate) position: Option<Position>,
     /// Whether the logs have diverged: the node has applied a different entry at the index of the caller's last entry.
-    #[serde(default)]
     pub(crate) has_other_history: bool,
     /// Its version, for people.
-    pub(crate) version: Option<String>,
+    pub(crate) version: String,
     /// The label of the node in its process, if it serves IDs.
     pub(crate) label: Option<String>,
     /// Its `cluster.leader_priority`.
-    #[serde(default)]
     pub(crate) leader_priority: u32,
-    /// How long it has run as a member. Not sent by older versions.
-    #[serde(default)]
+    /// How long it has run as a member.
     pub(crate) uptime: Duration,
     /// What its `cluster.round_trip` should be, in milliseconds, if that is too short for the other members.
     pub(crate) needed_round_trip_ms: Option<u64>,
-    /// Whether its process keeps waiting for CPU time. Not sent by older versions.
-    #[serde(default)]
+    /// Whether its process keeps waiting for CPU time.
     pub(crate) lacks_cpu_time: bool,
 }
 
@@ -161,9 +152,6 @@ impl Hello {
 /// What the answer to [`path::STATUS`] has besides the fields of `ClusterStatus`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StatusExtras {
-    /// The pools of worker IDs. Not sent by older versions.
-    pub(crate) worker_pools: Option<WorkerPools>,
-    #[serde(default)]
     pub(crate) condition: Condition,
 }
 

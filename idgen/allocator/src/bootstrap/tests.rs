@@ -21,32 +21,7 @@ fn founders() -> BTreeMap<NodeId, Member> {
 }
 
 fn empty(node_id: NodeId) -> Hello {
-    let bootstrapping = Some(peers());
-    Hello {
-        node_id,
-        incarnation: incarnation(node_id),
-        cluster_id: None,
-        founders: None,
-        version: None,
-        label: None,
-        leader_priority: 0,
-        uptime: std::time::Duration::ZERO,
-        needed_round_trip_ms: None,
-        lacks_cpu_time: false,
-        bootstrapping,
-        awaiting_init: None,
-        may_found_again: false,
-        write_time: std::time::Duration::ZERO,
-        cannot_call: None,
-        is_one_way: false,
-        healthy_peers: [].into(),
-        free_bytes: None,
-        entry_version: 0,
-        clock_ms: None,
-        recovery_state: crate::rpc::RecoveryState::Whole,
-        position: None,
-        has_other_history: false,
-    }
+    Hello { node_id, incarnation: incarnation(node_id), bootstrapping: Some(peers()), ..Hello::default() }
 }
 
 fn member(node_id: NodeId, founders: Option<BTreeMap<NodeId, Member>>) -> Hello {

@@ -58,11 +58,13 @@ impl Group {
     }
 
     pub(super) fn describe_members(&self, condition: &mut Condition) {
-        let own = (self.identity.node_id, Some(env!("CARGO_PKG_VERSION").to_owned()), self.label());
+        let own = (self.identity.node_id, env!("CARGO_PKG_VERSION").to_owned(), self.label());
         let others = self.poller.last_answers().into_iter().map(|hello| (hello.node_id, hello.version, hello.label));
         for (member, version, label) in others.chain([own]) {
-            condition.versions.extend(version.map(|version| (member, version)));
-            condition.labels.extend(label.map(|label| (member, label)));
+            condition.versions.insert(member, version);
+            if let Some(label) = label {
+                condition.labels.insert(member, label);
+            }
         }
         let priorities = condition.versions.keys().map(|&member| (member, self.priority_of(member)));
         condition.leader_priorities = priorities.filter(|(_, priority)| *priority > 0).collect();

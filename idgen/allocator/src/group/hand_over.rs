@@ -118,8 +118,6 @@ fn is_cut_off(hello: &Hello, leader: NodeId, own: NodeId, settled_after: Duratio
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -127,9 +125,8 @@ mod tests {
         let (leader, own) = (1, 2);
         let counts = |uptime_s, peers: &[NodeId]| {
             let uptime = Duration::from_secs(uptime_s);
-            let hello = json!({ "node_id": 3, "incarnation": "", "entry_version": 10, "uptime": uptime,
-                "healthy_peers": peers });
-            is_cut_off(&serde_json::from_value(hello).unwrap(), leader, own, CURRENT_FOR)
+            let hello = Hello { node_id: 3, uptime, healthy_peers: peers.iter().copied().collect(), ..Hello::default() };
+            is_cut_off(&hello, leader, own, CURRENT_FOR)
         };
         assert!(counts(3, &[own]));
         assert!(!counts(2, &[own]), "its connection to the leader may still be opening");

@@ -145,15 +145,14 @@ impl PeerPoller {
             .collect()
     }
 
-    /// Estimates a member's wall clock now. Older versions send no reading, so this member's clock stands in for
-    /// theirs.
+    /// Estimates a member's wall clock now.
     pub(super) fn clock_ms(&self, node_id: NodeId) -> Option<u64> {
         if node_id == self.node_id {
             return Some(self.clock.unix_ms());
         }
         let (reading, arrived) = self.last.lock().get(&node_id).map(|(hello, arrived)| (hello.clock_ms, *arrived))?;
         let since_ms = u64::try_from(self.clock.monotonic().saturating_sub(arrived).as_millis()).ok()?;
-        Some(reading.map_or_else(|| self.clock.unix_ms(), |reading| reading.saturating_add(since_ms)))
+        Some(reading.saturating_add(since_ms))
     }
 
     /// The latest time that a majority of the voters' clocks has reached. `None` if too few voters have ever answered.

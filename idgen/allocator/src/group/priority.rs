@@ -94,7 +94,7 @@ impl Group {
     /// If this member leads: the voters with a higher priority that are well, and have the entry at `index`. There are
     /// none during an upgrade or a change of members.
     fn preferred_voters(&self, index: Option<u64>) -> Vec<Hello> {
-        let runs_this_release = |hello: &Hello| hello.version.as_deref() == Some(env!("CARGO_PKG_VERSION"));
+        let runs_this_release = |hello: &Hello| hello.version == env!("CARGO_PKG_VERSION");
         let [voters] = &self.voter_sets()[..] else { return Vec::new() };
         if self.leading().is_none() || !self.poller.last_answers().iter().all(runs_this_release) {
             return Vec::new();

@@ -66,7 +66,6 @@ impl ClusterSecret {
     /// Combines this secret with `previous` during a rotation: calls contain both, and either is accepted.
     #[must_use]
     pub fn replacing(self, previous: Self) -> Self {
-        // The previous secret comes first, because older versions read only the first header value.
         Self([previous.0, self.0].concat())
     }
 

@@ -1,4 +1,4 @@
-//! The answer to [`super::path::EXPORT_WITH_NOTES`]: a line of JSON with the notes, followed by the export's record.
+//! The answer to [`super::path::EXPORT`]: a line of JSON with the notes, followed by the export's record.
 
 use bytes::Bytes;
 
@@ -12,10 +12,9 @@ pub(crate) fn encode(export: &GroupExport) -> Bytes {
     answer.into()
 }
 
-/// An older member sends only the record, which begins with its version byte and so is no JSON.
 pub(crate) fn decode(answer: &[u8]) -> Result<GroupExport, CodecError> {
     let line = answer.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
-    let Ok(notes) = serde_json::from_slice(line) else { return decode_record(answer) };
+    let notes = serde_json::from_slice(line).map_err(|_| CodecError::Malformed)?;
     let mut export: GroupExport = decode_record(&answer[line.len()..])?;
     export.notes = notes;
     Ok(export)

@@ -9,7 +9,7 @@ use stint_idgen::scramble::ScrambleKey;
 use super::{NamespaceStatus, WindowStatus};
 
 /// Details beyond [`ClusterStatus`](super::ClusterStatus), as one member knows them: the members' health, and which namespaces are paused or
-/// of a special kind. It is empty if a member with an older version responds.
+/// of a special kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Condition {
@@ -57,7 +57,7 @@ pub struct Condition {
     /// The most ordered IDs that this member commits in advance while it leads. 0 turns windows off.
     #[serde(default)]
     pub ordered_window: Option<u64>,
-    /// Each member's version when it last answered. Members before 0.1.3 report none.
+    /// Each member's version when it last answered.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub versions: BTreeMap<u64, String>,
     /// For each member that also served IDs when it last answered, its label in the records of grants.

@@ -18,7 +18,7 @@ pub struct GroupExport {
     pub notes: ExportNotes,
 }
 
-/// What the exporting member says about an export. Empty if it runs an older version.
+/// What the exporting member says about an export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ExportNotes {

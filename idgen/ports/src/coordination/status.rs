@@ -31,7 +31,7 @@ pub struct ClusterStatus {
     pub audit_violations: u64,
     /// The namespaces, sorted by name.
     pub namespaces: Vec<NamespaceStatus>,
-    /// Recent grants, holders and unresponsive members. It is empty if a member with an older version responds.
+    /// Recent grants, holders and unresponsive members.
     #[serde(default)]
     pub activity: Activity,
 }

@@ -232,7 +232,7 @@ fn certificates(overview: &Overview) -> Vec<Row> {
     overview.certificates.iter().map(row).collect()
 }
 
-/// Older allocators list a process once for each of its namespaces. Here it is listed once.
+/// Holders with the same label are one node.
 fn nodes(overview: &Overview, now_ms: u64) -> Vec<Row> {
     let mut nodes: IndexMap<&str, HolderStatus> = IndexMap::new();
     for holder in overview.allocators.iter().flat_map(|status| &status.activity.holders) {

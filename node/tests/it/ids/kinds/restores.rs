@@ -104,7 +104,7 @@ async fn an_export_carries_all_kinds_and_only_it_has_the_key() {
     let ticket = next(&client, "tickets.acme").await;
 
     let export: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-    assert_eq!(export["format"], 2, "older programs must say that they are too old");
+    assert_eq!(export["format"], 4);
     let keys = keys_in(&export["allocators"]["state"]["more"]);
     let mut shown =
         vec![created.to_string(), old.cluster.audit_logs(), old.cluster.log("1"), old.cluster.log("serve-1")];
