@@ -21,7 +21,6 @@ mod layers;
 mod links;
 mod load;
 mod log;
-mod log_modules;
 mod manual;
 mod pages;
 mod ports;

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 
-use super::log_modules::current_names;
 use super::text;
 use super::value::{BadValue, WebUrl};
 
@@ -117,15 +116,9 @@ pub struct LogFilter {
 }
 
 impl LogFilter {
-    /// The log level of each module. A directive with a module's former path also applies to its current path.
+    /// The log level of each module.
     pub fn targets(&self) -> Targets {
-        let by_length: Vec<_> = self.targets.iter().collect();
-        let moved =
-            by_length.into_iter().rev().flat_map(|(name, level)| current_names(name).map(move |it| (it, level)));
-        // For duplicate module paths, the last directive wins. So among the directives translated from old module
-        // paths, the more specific one wins, and a directive that the operator wrote with the current path overrides
-        // both.
-        self.targets.clone().with_targets(moved).with_targets(&self.targets)
+        self.targets.clone()
     }
 
     /// The filter's directives, in the order in which they are applied.
@@ -188,25 +181,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_filter_for_a_module_applies_in_whichever_crate_it_is() {
-        let filter: LogFilter = "info,stint::http=debug,stint::storage::postgres=debug".parse().unwrap();
-        let modules = ["stint_api::http::layers", "stint_pages::sso", "stint_storage::postgres", "stint_api::resp"];
+    fn a_filter_applies_to_the_modules_that_it_names() {
+        let filter: LogFilter = "info,stint_api::http=debug,stint_storage::postgres=debug".parse().unwrap();
+        let modules = ["stint_api::http::layers", "stint_storage::postgres", "stint_api::resp"];
         let enabled = modules.map(|module| filter.targets().would_enable(module, &tracing::Level::DEBUG));
-        assert_eq!(enabled, [true, true, true, false]);
-        assert_eq!(filter.in_order(), "stint::storage::postgres=debug,stint::http=debug,info");
-        for (name, module) in [
-            ("stint::ids::raft", "stint_id_sources::raft::issuer"),
-            ("stint_adapters", "stint_clicks"),
-            ("stint_adapters::redis_server", "stint_redis::server"),
-            ("stint_process::telemetry", "stint_telemetry::traces"),
-        ] {
-            let targets = format!("off,{name}=debug").parse::<LogFilter>().unwrap().targets();
-            assert!(targets.would_enable(module, &tracing::Level::DEBUG), "{name}");
-            assert!(!targets.would_enable("stint_tasks::batch", &tracing::Level::DEBUG), "{name}");
-        }
-        for text in ["stint_pages=debug,stint::http=off", "stint::http::ui=debug,stint::http=off"] {
-            let targets = text.parse::<LogFilter>().unwrap().targets();
-            assert!(targets.would_enable("stint_pages::sso", &tracing::Level::DEBUG), "{text}");
-        }
+        assert_eq!(enabled, [true, true, false]);
+        assert_eq!(filter.in_order(), "stint_storage::postgres=debug,stint_api::http=debug,info");
     }
 }
