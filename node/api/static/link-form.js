@@ -43,7 +43,7 @@ async function send(form, submitter) {
     const next = response.redirected ? response.url : response.status === 204 && response.headers.get("Location");
     if (next) return leaveFor(new URL(next, location.href));
     const page = await pageOf(response);
-    // During an upgrade, a node of an earlier release doesn't know the form's path, and answers with 404.
+    // A 404 can come from a proxy that leads to the wrong server.
     const hasFailed = response.status >= 500 || [404, 429].includes(response.status);
     if (hasFailed && !page.querySelector("[data-unsaved]")) throw new Error("", { cause: response.status });
     show(page, form.action);

@@ -42,8 +42,6 @@ const load = async (address, options) => {
   }
   const page = await pageOf(response);
   if (response.status === 429 && !page.querySelector("[data-inline]")) throw new Error("too many requests", { cause: 429 });
-  // During an upgrade, a node of an earlier release doesn't know where the form of a link is sent.
-  if (response.status === 404 && response.url.endsWith("ui/shorten")) throw new Error("not found", { cause: 404 });
   return page;
 };
 

@@ -10,7 +10,7 @@ use axum::extract::{FromRequestParts, OptionalFromRequestParts, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
+use axum::routing::get;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::format::sentence;
@@ -34,15 +34,13 @@ use stint_service::links::create::CreatedLink;
 use super::form::{Editor, LinkForm};
 use super::list as links;
 use super::parts::domain_choice;
-use super::parts::outdated::ask_for_reload;
 use super::parts::scripted::name_next_page;
 use super::qr::ShortLink;
 
 pub(crate) fn routes() -> Router<Arc<Api>> {
     Router::new()
-        .route("/", get(show).post(ask_for_reload))
-        .route("/ui/new", get(show_form).post(ask_for_reload).layer(from_fn(name_next_page)))
-        .route("/ui/create", post(ask_for_reload))
+        .route("/", get(show))
+        .route("/ui/new", get(show_form).layer(from_fn(name_next_page)))
         .route("/ui/shorten", get(back_to_form).post(shorten).layer(from_fn(name_next_page)))
 }
 

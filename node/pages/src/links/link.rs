@@ -10,7 +10,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
+use axum::routing::get;
 use serde::de::IgnoredAny;
 use stint_api::format;
 use stint_api::http::error::{Problem, ProblemKind};
@@ -35,7 +35,6 @@ use super::bin;
 use super::list::marks::visits_of;
 use super::parts::diversion::Diversion;
 use super::parts::inactive::inactive_reason;
-use super::parts::outdated::ask_for_reload;
 use super::parts::scripted::name_next_page;
 use super::qr::{Look, ShortLink, file_name};
 use super::statistics::sharing::Sharing;
@@ -45,10 +44,9 @@ use super::statistics::{Audience, Statistics, StatisticsQuery};
 /// session redirects back to that path.
 pub(crate) fn routes() -> Router<Arc<Api>> {
     Router::new()
-        .route("/ui/links/{code}", get(show).post(ask_for_reload))
+        .route("/ui/links/{code}", get(show))
         .route("/ui/links/{code}/reset", get(show).post(reset))
-        .route("/ui/links/{code}/settings", get(settings::show).post(ask_for_reload).layer(from_fn(name_next_page)))
-        .route("/ui/links/{code}/edit", post(ask_for_reload))
+        .route("/ui/links/{code}/settings", get(settings::show).layer(from_fn(name_next_page)))
         .route("/ui/links/{code}/save", get(settings::show).post(settings::save).layer(from_fn(name_next_page)))
         .route("/ui/links/{code}/owner", get(settings::show).post(settings::hand_over))
         .route("/ui/links/{code}/color", get(settings::show).post(settings::choose_color))

@@ -5,6 +5,5 @@ pub(crate) mod diversion;
 pub(crate) mod domain_choice;
 pub(crate) mod inactive;
 pub(crate) mod names;
-pub(crate) mod outdated;
 pub(crate) mod scripted;
 pub(crate) mod tags;

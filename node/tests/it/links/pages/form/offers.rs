@@ -83,7 +83,7 @@ async fn a_stored_rule_stays_a_row_and_no_open_page_of_an_earlier_release_saves(
     assert_eq!(before["links"][0]["rules"], rules);
     for path in ["/", "/ui/new", "/ui/create", "/ui/links/offer", PAGE, "/ui/links/offer/edit"] {
         let page = browser.submit(path, &[("url", APP), ("expires_at", "2080-02-29"), ("afterwards", OVER)]).await;
-        assert!(page.status == 409 && page.text().contains("reload the page"), "{path}: {page:?}");
+        assert!([404, 405].contains(&page.status.as_u16()), "{path}: {page:?}");
     }
     assert_eq!(shop.get("/api/v1/links").await.json(), before);
 }

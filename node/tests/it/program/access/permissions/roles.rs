@@ -14,10 +14,7 @@ use crate::support::{Browser, Client, TestNode};
 /// `{code}`, `{binned}`, `{key}`, `{id}` and `{team}` belong to the team `shop`.
 pub(super) const PAGES: &[(&str, &str, &str)] = &[
     ("GET /", "", ""),
-    ("POST /", "", ""),
     ("GET /ui/new", "person", ""),
-    ("POST /ui/new", "", ""),
-    ("POST /ui/create", "", ""),
     ("GET /ui/shorten", "", ""),
     ("POST /ui/shorten", "links:write", "url=https://example.com/"),
     ("GET /login", "", ""),
@@ -43,10 +40,7 @@ pub(super) const PAGES: &[(&str, &str, &str)] = &[
     ("GET /ui/links.csv", "links:read", ""),
     ("GET /ui/links.csv?owner=all", "admin", ""),
     ("GET /ui/links/{code}", "links:read", ""),
-    ("POST /ui/links/{code}", "", ""),
     ("GET /ui/links/{code}/settings", "links:read", ""),
-    ("POST /ui/links/{code}/settings", "", ""),
-    ("POST /ui/links/{code}/edit", "", ""),
     ("GET /ui/links/{code}/save", "links:read", ""),
     ("POST /ui/links/{code}/save", "links:write", "url=https://example.com/changed"),
     ("GET /ui/links/{code}/reset", "links:read", ""),
