@@ -37,7 +37,7 @@ pub async fn ask_for_diagnosis(connection: &Connection) -> anyhow::Result<Value>
             (Some(503), ClientError::Refused(_)) => {
                 "Use STINT_ADMIN_KEY, which the node can check without its database."
             }
-            (Some(404), _) => "That is an older version, or not the public port. Use the node's settings instead.",
+            (Some(404), _) => "That is not the public port. Use the node's settings instead.",
             (_, ClientError::Broken { .. }) => "The node may have reached http.max_connections. Read its log.",
             _ => "Read the node's log, or run `stint doctor` with its settings and without --server.",
         };

@@ -28,7 +28,7 @@ pub struct Change {
     /// The fields that have new values.
     pub changed: Vec<String>,
     pub was_deleted: bool,
-    /// The old and new values. Older servers don't send them, and no server does to a key that may not read links.
+    /// The old and new values. The server doesn't send them to a key that may not read links.
     pub differences: Vec<FieldChange>,
     /// The protection and names that the link keeps, although the row lacks them.
     pub kept: Vec<String>,

@@ -428,7 +428,7 @@ fn named(
     is_update: bool,
 ) -> Record {
     let Group { domain, mut names, find_by, added, same_link, .. } = group;
-    // The defaults are left out, so that older servers still take the row.
+    // The defaults are left out, because most rows of a large file need none of this.
     if let Some(((_, alias), further)) = names.split_first()
         && is_update
     {

@@ -18,7 +18,7 @@ use crate::refusal::{Refusal, Remedy};
 pub struct Domains {
     /// The host of the public URL.
     pub first: Option<String>,
-    /// `None` if the server is an older version that doesn't report its public URL.
+    /// `None` if the server wasn't asked, or didn't accept the API key.
     #[serde(default)]
     pub public_url: Option<String>,
     /// Whether aliases work in any letter case.

@@ -77,6 +77,7 @@ pub(crate) async fn run(
 async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
     let CreateNamespaceArgs { kind, digits, period, time_zone, settings: wanted, namespace } = args;
     let name = &namespace.name;
+    let kind = kind.as_deref().unwrap_or("counter");
     let own = json!({ "name": name, "kind": kind, "digits": digits, "period": period, "time_zone": time_zone });
     let request = with_settings(own, wanted);
     let read = |answer: Answer| Ok((answer.status == StatusCode::CREATED, answer.success()?.json::<Record>()?));
@@ -87,7 +88,7 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
              another one there"
         ));
     }
-    if is_new && kind.as_deref() == Some("scrambled") {
+    if is_new && kind == "scrambled" {
         console.note("note: back up the allocators now; without this namespace's key, a restore can repeat its IDs");
     }
     if is_new {
@@ -135,18 +136,10 @@ pub(super) fn with_settings(mut request: Value, settings: &SettingsArgs) -> Valu
     ] {
         request[name] = number.into();
     }
-    request["int53"] = int53.then_some(true).into();
-    request["ordered"] = ordered.then_some(true).into();
-    request["compact"] = compact.then_some(true).into();
-    request["never_existed"] = never_existed.then_some(true).into();
-    without_nulls(request)
-}
-
-/// Older servers refuse fields that they don't know, even if these are null.
-pub(super) fn without_nulls(mut request: Value) -> Value {
-    if let Some(fields) = request.as_object_mut() {
-        fields.retain(|_, value| !value.is_null());
-    }
+    request["int53"] = int53.into();
+    request["ordered"] = ordered.into();
+    request["compact"] = compact.into();
+    request["never_existed"] = never_existed.into();
     request
 }
 
@@ -161,9 +154,9 @@ pub(crate) async fn list<T: DeserializeOwned>(client: &ApiClient) -> Result<Vec<
 }
 
 async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let mut request = without_nulls(json!({
-        "floor": args.floor, "max": args.max, "max_block": args.max_block, "resume": args.resume.then_some(true),
-    }));
+    let mut request = json!({
+        "floor": args.floor, "max": args.max, "max_block": args.max_block, "resume": args.resume,
+    });
     if args.no_quota || args.quota.is_some() {
         request["quota"] = args.quota.into();
     }
@@ -272,8 +265,6 @@ pub(crate) fn text(namespace: &Record, name: &str) -> String {
         Some(limit) if name == "max" && limit == i64::MAX.cast_unsigned() => limit.to_string(),
         Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
         _ if name == "compact" && namespace.get(name).is_none() => "-".to_owned(),
-        // Older servers send no `kind`, and only have counters.
-        _ if name == "kind" && namespace.get(name).is_none() => "counter".to_owned(),
         _ => namespace.text(name),
     }
 }

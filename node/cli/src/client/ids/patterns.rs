@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use stint_idgen::allocator::NamespaceName;
 
 use super::floors;
-use super::namespaces::{text, with_settings, without_nulls};
+use super::namespaces::{text, with_settings};
 use super::pattern_list::{PATH, list};
 use crate::args::{PatternsCommand, SetPatternArgs};
 use crate::client::http::{ApiClient, BRIEF, Call};
@@ -66,7 +66,7 @@ async fn set(
     }
     let change = |mut request: Value| {
         request["max_namespaces"] = args.max_namespaces.into();
-        Call::patch(format!("{PATH}/{}", args.pattern), &without_nulls(request))
+        Call::patch(format!("{PATH}/{}", args.pattern), &request)
     };
     if !highest.is_empty() {
         for some in highest.chunks(PER_REQUEST) {
@@ -76,8 +76,8 @@ async fn set(
         console.note(format_args!("namespaces that continue above their own highest ID: {}", highest.len()));
     }
     let resumes_others = args.resume && (args.complete || args.floor.is_some());
-    let (resume, complete) = (resumes_others.then_some(true), args.complete.then_some(true));
-    Ok(client.json(&change(json!({ "floor": args.floor, "resume": resume, "complete": complete }))).await?)
+    let request = json!({ "floor": args.floor, "resume": resumes_others, "complete": args.complete });
+    Ok(client.json(&change(request)).await?)
 }
 
 fn table(patterns: &[Record]) -> Table {

@@ -17,7 +17,6 @@ pub(super) async fn address_of(
     connection: &Connection,
 ) -> anyhow::Result<(String, String)> {
     let Ok(url) = Url::parse(link) else {
-        // An older server would ignore `?domain=`, and use the first domain's link with this name.
         if let Some(host) = chosen {
             ensure!(
                 is_registered(client, host).await?,
@@ -32,7 +31,7 @@ pub(super) async fn address_of(
     }
     let public_url = match list(client).await {
         Err(error) if error.status() == Some(403) => None,
-        listed => listed?.and_then(|listed| listed.public_url),
+        listed => Some(listed?.public_url),
     };
     let first_domain = public_url.as_deref().unwrap_or(connection.url.as_str());
     let is_first = public_url.as_deref().and_then(host_in).as_ref() == Some(&host);

@@ -1,5 +1,4 @@
-//! Converts flags to the JSON that creates or changes a link. Unused fields are left out, because an older server
-//! refuses an unknown field even if it is null.
+//! Converts flags to the JSON that creates or changes a link. Unused fields are left out, because null removes a value.
 
 use anyhow::ensure;
 use serde_json::{Value, json};

@@ -22,25 +22,18 @@ use crate::client::{Connection, Console};
 const PATH: &str = "/api/v1/short-domains";
 /// The largest logo that a server accepts, in bytes.
 const MAX_LOGO: usize = 64 << 10;
-pub(super) const TOO_OLD: &str = "the server has only one short domain, because it is of an earlier release";
 
 /// The domains that the API key's team can use, or all for an admin.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Listed {
     pub(super) first_host: String,
-    /// `None` if the server is an older version that doesn't report its public URL.
-    pub(super) public_url: Option<String>,
-    #[serde(default)]
+    pub(super) public_url: String,
     pub(super) ignore_case: bool,
     pub(crate) domains: Vec<Record>,
 }
 
-/// Lists the short domains. `None` if the server is too old to support them.
-pub(crate) async fn list(client: &ApiClient) -> Result<Option<Listed>, ClientError> {
-    match client.json(&Call::get(PATH)).await {
-        Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(None),
-        listed => listed.map(Some),
-    }
+pub(crate) async fn list(client: &ApiClient) -> Result<Listed, ClientError> {
+    client.json(&Call::get(PATH)).await
 }
 
 /// Whether a listed domain takes new links.
@@ -55,7 +48,7 @@ pub(super) fn other_hosts(domain: &Record) -> Vec<String> {
 }
 
 /// Whether the host is a short domain, even one that [`list`] hides from this team. It lists links with `domain=host`:
-/// an unknown host gets 400 before the key's scopes are checked. Servers without short domains answer 400 too.
+/// an unknown host gets 400 before the key's scopes are checked.
 pub(super) async fn is_registered(client: &ApiClient, host: &str) -> Result<bool, ClientError> {
     let call = Call::get(format!("/api/v1/links?limit=1&domain={}", encode(host)));
     match client.send(&call, Answer::success).await {
@@ -75,7 +68,7 @@ pub(crate) async fn run(
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
     let client = connection.client(BRIEF)?;
-    let Listed { first_host, domains, .. } = list(&client).await?.context(TOO_OLD)?;
+    let Listed { first_host, domains, .. } = list(&client).await?;
     let find = |host: &str| domains.iter().find(|domain| domain.text("host") == host);
     let (args, before) = match command {
         DomainsCommand::List(args) if args.json => return console.print_lines(&domains),

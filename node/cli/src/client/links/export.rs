@@ -20,16 +20,7 @@ pub(crate) async fn run(args: &ExportArgs, connection: &Connection, console: &mu
     let mut pages = Pages { client: connection.client(PATIENT)?, parameters, cursor: None };
     let mut whose = "";
     // Request the first page before creating the file, so that a wrong key or address changes nothing.
-    let mut first = pages.next().await;
-    if first
-        .as_ref()
-        .is_err_and(|error| error.status() == Some(400) && error.to_string().contains("unknown field `details`"))
-    {
-        console.note(format_args!("warning: the server is too old to export teams and clicks"));
-        pages.parameters.retain(|(name, _)| *name != "details");
-        first = pages.next().await;
-    }
-    let mut links = match first {
+    let mut links = match pages.next().await {
         Err(error) if error.status() == Some(403) => {
             whose = " (only those of the key's owner, because the key lacks the scope `admin`)";
             pages.parameters.retain(|(name, _)| !matches!(*name, "owner" | "deleted"));

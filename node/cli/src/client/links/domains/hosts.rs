@@ -74,7 +74,7 @@ pub(super) async fn check(client: &ApiClient, args: &CheckHostArgs, console: &mu
 }
 
 /// Warns of the existing link names that would also be taken on a new short domain. If the request for them fails, that
-/// is ignored: older servers lack the route, and adding the domain reports any other error.
+/// is ignored, because adding the domain reports the error.
 pub(super) async fn warn(client: &ApiClient, host: &str, console: &mut Console<'_>) -> anyhow::Result<()> {
     let Ok(preview) = preview(client, host, None).await else { return Ok(()) };
     if !preview.inherited_names.is_empty() {

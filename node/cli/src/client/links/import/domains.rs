@@ -11,7 +11,7 @@ use stint_import::{Domains, MAX_HOSTS, Refusal, Row};
 
 use crate::client::error::ClientError;
 use crate::client::http::ApiClient;
-use crate::client::links::domains::{Listed, TOO_OLD, is_registered, list, other_hosts, takes_links};
+use crate::client::links::domains::{Listed, is_registered, list, other_hosts, takes_links};
 use crate::client::record::FieldText as _;
 
 /// What an import knows about hosts.
@@ -26,15 +26,13 @@ impl Hosts {
     /// Fetches the server's short domains. `chosen` is the value of `--domain`.
     pub(super) async fn of_server(client: &ApiClient, chosen: Option<&str>, is_update: bool) -> anyhow::Result<Self> {
         let Listed { first_host, public_url, ignore_case, domains: listed } = match (list(client).await, chosen) {
-            (Ok(Some(listed)), _) => listed,
-            (Ok(None), Some(_)) => bail!("{TOO_OLD}; leave out --domain"),
-            (Ok(None), None) => return Ok(Self::default()),
+            (Ok(listed), _) => listed,
             // Without a valid API key, links can at most be created on the first domain (the public URL's host).
             (Err(error), None) if matches!(error.status(), Some(401 | 403)) => return Ok(Self::default()),
             (Err(error), _) => return Err(error.into()),
         };
         let default = chosen.filter(|host| *host != first_host).map(str::to_owned);
-        let mut domains = Domains { first: Some(first_host), public_url, ignore_case, default, ..Domains::default() };
+        let mut domains = Domains { first: Some(first_host), public_url: Some(public_url), ignore_case, default, ..Domains::default() };
         for domain in &listed {
             let hosts = if takes_links(domain) { &mut domains.open } else { &mut domains.closed };
             hosts.insert(domain.text("host"));

@@ -121,8 +121,7 @@ impl DryRun {
     }
 }
 
-/// Fails unless the server supports dry runs and, with `update`, lets the API key update links. Older servers refuse
-/// the field `mode`.
+/// Fails unless the server answers and lets the API key create links, or with `update`, update them.
 async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
     let mode = json!({ "dry_run": true, "update": update.then_some(["url"]) });
     let row = Record::from_iter([("url", json!("https://example.com/")), ("mode", mode)]);
@@ -130,9 +129,6 @@ async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
     match &request::create(client, "import-dry-run", &[&row]).await?[..] {
         [Answer { problem: Some(problem), .. }] if problem.status == 403 => {
             bail!("{flag} isn't allowed: {}", problem.detail)
-        }
-        [Answer { problem: Some(problem), .. }] if problem.field.as_deref() != Some("url") => {
-            bail!("the server is of a release without {flag}; upgrade it")
         }
         _ => Ok(()),
     }
