@@ -16,13 +16,14 @@
 
 mod moved;
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use stint_idgen::CodeKey;
 use stint_model::access::ApiKey;
+use stint_model::durable::PendingFile;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::file_lock::FileLock;
 
@@ -230,27 +231,12 @@ fn read_or_create(path: &Path, create: impl FnOnce() -> String) -> Result<Secret
 
 /// Writes a new file that only its owner can read. It appears only once it is complete, and never replaces another.
 fn write_new(path: &Path, text: &str) -> Result<(), DataDirError> {
-    let unfinished = path.with_extension("new");
     let write = || {
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
-        writeln!(file, "{text}")?;
-        file.sync_all()?;
-        publish(&unfinished, path)?;
-        File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
+        let pending = PendingFile::create(path, &path.with_extension("new"), 0o600)?;
+        writeln!(pending.file(), "{text}")?;
+        pending.publish()
     };
     write().map_err(failed("write", path))
-}
-
-fn publish(unfinished: &Path, path: &Path) -> io::Result<()> {
-    match fs::hard_link(unfinished, path) {
-        Ok(()) => fs::remove_file(unfinished),
-        // Some file systems have no hard links, such as FAT. Renaming is safe here, because no other process can create
-        // the file while the directory is locked.
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists && !path.try_exists()? => {
-            fs::rename(unfinished, path)
-        }
-        Err(error) => Err(error),
-    }
 }
 
 fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DataDirError {

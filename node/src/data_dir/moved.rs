@@ -3,12 +3,13 @@
 //! The mark is a number in `FORMAT` that no release can read. `MOVED` says where the data went, and means nothing
 //! without that number. No other file is changed.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use stint_model::durable::PendingFile;
 use stint_model::ports::file_lock::FileLock;
 
 use super::{DataDir, DataDirError, failed, has_format};
@@ -90,15 +91,12 @@ fn read_destination(path: &Path) -> Result<Destination, DataDirError> {
 
 fn replace(dir: &Path, name: &str, text: &str) -> Result<(), DataDirError> {
     let path: PathBuf = dir.join(name);
-    let unfinished = path.with_extension("new");
     let write = || {
-        let mut file = File::create(&unfinished)?;
+        let pending = PendingFile::create(&path, &path.with_extension("new"), 0o600)?;
         // If root moves the directory, its owner must still be able to read why it can't be used.
-        file.set_permissions(Permissions::from_mode(0o644))?;
-        writeln!(file, "{text}")?;
-        file.sync_all()?;
-        fs::rename(&unfinished, &path)?;
-        File::open(dir)?.sync_all()
+        pending.file().set_permissions(Permissions::from_mode(0o644))?;
+        writeln!(pending.file(), "{text}")?;
+        pending.replace()
     };
     write().map_err(failed("write", &path))
 }

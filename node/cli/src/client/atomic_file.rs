@@ -2,10 +2,10 @@
 
 use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
-use stint_model::durable::sync_directory_of;
+use stint_model::durable::PendingFile;
 
 const USUAL_MODE: u32 = 0o666;
 const PRIVATE_MODE: u32 = 0o600;
@@ -16,8 +16,8 @@ const PRIVATE_MODE: u32 = 0o600;
 #[derive(Debug)]
 pub(super) struct AtomicFile {
     pub(super) writer: BufWriter<File>,
-    /// The paths of the temporary and the final file.
-    paths: Option<(PathBuf, PathBuf)>,
+    /// `None` if the path is written to directly.
+    pending: Option<PendingFile>,
 }
 
 impl AtomicFile {
@@ -40,40 +40,23 @@ impl AtomicFile {
                 // The shell didn't know that the file is for secrets. Somebody else's file keeps its permissions.
                 let _ = file.set_permissions(Permissions::from_mode(metadata.mode() & (mode | 0o111)));
             }
-            return Ok(Self { writer: BufWriter::new(file), paths: None });
+            return Ok(Self { writer: BufWriter::new(file), pending: None });
         }
         let mut temporary = target.clone().into_os_string();
         temporary.push(".tmp");
-        let temporary = PathBuf::from(temporary);
-        // Remove a temporary file left by a killed command, because it would keep its old permissions.
-        let _ = fs::remove_file(&temporary);
         let model = if mode == PRIVATE_MODE { None } else { fs::metadata(&target).ok() };
         let first_mode = if model.is_some() { PRIVATE_MODE } else { mode };
-        let file = File::options().write(true).create_new(true).mode(first_mode).open(&temporary)?;
+        let pending = PendingFile::create(&target, temporary.as_ref(), first_mode)?;
         if let Some(model) = model {
-            copy_access(&model, &file);
+            copy_access(&model, pending.file());
         }
-        Ok(Self { writer: BufWriter::new(file), paths: Some((temporary, target)) })
+        Ok(Self { writer: BufWriter::new(pending.file().try_clone()?), pending: Some(pending) })
     }
 
     /// Writes the data to disk, and then moves the file to its final path.
     pub(super) fn commit(mut self) -> io::Result<()> {
         self.writer.flush()?;
-        if let Some((temporary, target)) = &self.paths {
-            self.writer.get_ref().sync_all()?;
-            fs::rename(temporary, target)?;
-            sync_directory_of(target);
-            self.paths = None;
-        }
-        Ok(())
-    }
-}
-
-impl Drop for AtomicFile {
-    fn drop(&mut self) {
-        if let Some((temporary, _)) = &self.paths {
-            let _ = fs::remove_file(temporary);
-        }
+        self.pending.map_or(Ok(()), PendingFile::replace)
     }
 }
 

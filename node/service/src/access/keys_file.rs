@@ -95,7 +95,7 @@ impl KeysFile {
         file.write_all(format!("{line_break}{line}\n").as_bytes()).map_err(failed)?;
         if is_regular {
             file.sync_all().map_err(failed)?;
-            sync_directory_of(path);
+            sync_directory_of(path).map_err(failed)?;
         }
         Ok(key)
     }

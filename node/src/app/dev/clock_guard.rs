@@ -4,12 +4,13 @@
 //! been off for that long, and nothing here can tell. So after a long jump, clean-ups stay at their last time until Stint
 //! has run for a day, which leaves time to correct the clock. That day is counted by the monotonic clock, and saved.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use stint_model::durable::PendingFile;
 use stint_model::health::warning::Warning;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::retention_clock::{LastCleanup, RetentionClock};
@@ -97,11 +98,9 @@ impl ClockGuard {
 }
 
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let unfinished = path.with_extension("new");
-    let mut file = File::create(&unfinished)?;
-    writeln!(file, "{text}")?;
-    file.sync_all()?;
-    fs::rename(unfinished, path)
+    let pending = PendingFile::create(path, &path.with_extension("new"), 0o666)?;
+    writeln!(pending.file(), "{text}")?;
+    pending.replace()
 }
 
 #[cfg(test)]

@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use stint_config::Config;
 use stint_idgen::CodeKey;
-use stint_model::durable::sync_directory_of;
-use tempfile::NamedTempFile;
+use stint_model::durable::{PendingFile, sync_directory_of};
 
 use crate::data_dir::MovingDir;
 
@@ -69,12 +68,10 @@ impl Secrets {
 fn read_or_write(dir: &Path, file: &Path, text: &str) -> io::Result<String> {
     if !file.try_exists()? {
         DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-        let mut unfinished = NamedTempFile::new_in(dir)?;
-        writeln!(unfinished, "{text}")?;
-        unfinished.as_file().sync_all()?;
-        unfinished.persist_noclobber(file)?;
-        sync_directory_of(file);
-        sync_directory_of(dir);
+        let pending = PendingFile::create(file, &file.with_added_extension("new"), 0o600)?;
+        writeln!(pending.file(), "{text}")?;
+        pending.publish()?;
+        sync_directory_of(dir)?;
     }
     Ok(fs::read_to_string(file)?.trim().to_owned())
 }

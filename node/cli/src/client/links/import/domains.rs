@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 use stint_import::{Domains, MAX_HOSTS, Refusal, Row};
 

@@ -63,7 +63,7 @@ pub(super) async fn run(source: &Source, path: &Path, console: &mut Console<'_>)
         download.pass = pass;
         if download.read_all(size, console).await.context("the download stopped; run the same command to continue")? {
             download.file.sync_all().and_then(|()| std::fs::rename(&partial, path)).with_context(cannot_write)?;
-            sync_directory_of(path);
+            sync_directory_of(path).with_context(cannot_write)?;
             return Ok(download.known.len());
         }
     }
