@@ -2,6 +2,7 @@
 //! outside (the modules `ports`). Both are sorted by product: [`ids`], [`links`], and what they have in common.
 
 pub mod access;
+pub mod backoff;
 pub mod durable;
 pub mod health;
 pub mod ids;

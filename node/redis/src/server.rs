@@ -27,11 +27,12 @@ use redis::{ErrorKind, RedisError};
 pub use refusals::{PAUSE_AFTER_REFUSAL, Refusal};
 pub use startup_check::{RedisRefused, StartupCheck};
 use stint_config::RedisUrl;
+use stint_model::backoff::Backoff;
 use stint_model::health::deployment::DeploymentId;
 use stint_model::health::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 use tokio::sync::{Mutex, Notify, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use self::address::Address;
 use self::refusals::RefusalLog;
@@ -102,7 +103,7 @@ struct Shared {
 struct Slot {
     connection: Option<Connection>,
     generation: u64,
-    pause: Duration,
+    backoff: Backoff,
     /// When the next attempt to connect may begin, and why the last one failed.
     last_failure: Option<(Instant, RedisError)>,
 }
@@ -131,7 +132,8 @@ impl RedisServer {
         // The redis crate uses the process-wide TLS provider, and rustls has no default if two providers are compiled
         // in. A provider that is already installed stays.
         let _ = stint_config::tls::provider().install_default();
-        let slot = Slot { connection: None, generation: 0, pause: FIRST_PAUSE, last_failure: None };
+        let backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let slot = Slot { connection: None, generation: 0, backoff, last_failure: None };
         Ok(Self {
             shared: Arc::new(Shared {
                 address: Address::new(url)?,
@@ -262,9 +264,9 @@ impl RedisServer {
                 // A caller may have connected before this task began.
                 let is_down = self.current().is_none() && self.connect().await.is_err();
                 drop(connecting);
-                if is_down {
-                    let pause = self.shared.slot.read().pause;
-                    sleep(pause).await;
+                let retry_at = self.shared.slot.read().last_failure.as_ref().map(|(retry_at, _)| *retry_at);
+                if is_down && let Some(retry_at) = retry_at {
+                    sleep_until(retry_at).await;
                 }
                 continue;
             };
@@ -303,7 +305,7 @@ impl RedisServer {
             Ok(connection) => {
                 slot.generation += 1;
                 slot.connection = Some(connection.clone());
-                slot.pause = FIRST_PAUSE;
+                slot.backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
                 slot.last_failure = None;
                 self.shared.state.send_replace(RedisState::Up { generation: slot.generation });
                 let cluster = connection.has_slots();
@@ -314,8 +316,8 @@ impl RedisServer {
                 if !self.report_refusal(&error) && slot.last_failure.is_none() {
                     tracing::warn!(server = %self.shared.address, error = %Chain(&error), "Redis can't be reached");
                 }
-                slot.last_failure = Some((Instant::now() + slot.pause, error.clone()));
-                slot.pause = (slot.pause * 2).min(LONGEST_PAUSE);
+                let retry_at = Instant::now() + slot.backoff.next_pause();
+                slot.last_failure = Some((retry_at, error.clone()));
                 Err(error)
             }
         }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use stint_idgen::allocator::Refusal;
 use stint_idgen::{BlockUse, Demand, Filler, IdRange, InstallError};
+use stint_model::backoff::Backoff;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_telemetry::episodes::milliseconds;
@@ -196,10 +197,10 @@ impl Refill {
         let lacking = buffer.waiting.lacking(|| buffer.remaining());
         // The size stays the same if demand grows during an outage, so that a retry gets the block whose answer was lost.
         let mut wanted = advance.max(lacking).min(options.max_block);
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         let mut is_failure_logged = false;
         while !self.stop.is_cancelled() {
-            let has_failed = pause > FIRST_PAUSE;
+            let has_failed = backoff.has_paused();
             measure(&buffer, &mut self.demand, &*self.clock, was_refused || has_failed);
             let taken = tokio::select! {
                 biased;
@@ -250,7 +251,7 @@ impl Refill {
             }
             tokio::select! {
                 () = self.stop.cancelled() => return true,
-                () = sleep(pause) => pause = (pause * 2).min(LONGEST_PAUSE),
+                () = sleep(backoff.next_pause()) => {}
             }
         }
         true

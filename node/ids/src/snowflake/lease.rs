@@ -7,6 +7,7 @@ use std::time::Duration;
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::{Command, HolderId, Refusal, Reply, WorkerLease};
 use stint_idgen::snowflake::Epoch;
+use stint_model::backoff::Backoff;
 use stint_model::ids::ports::id_source::SnowflakeError;
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::entropy::random_128;
@@ -34,9 +35,6 @@ struct Holder {
     id: HolderId,
     request: u64,
 }
-
-/// Exponential backoff between retries.
-struct Backoff(Duration);
 
 /// Why a request has no answer.
 #[derive(Debug, thiserror::Error)]
@@ -83,7 +81,7 @@ async fn keep_lease(shared: &Shared, holder: &mut Holder) {
 /// The request number stays the same until an answer arrives. So if an answer is lost, the next attempt returns the
 /// same lease, and no worker ID is blocked unused. A refusal is also an answer, so the next attempt has a new number.
 async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
-    let mut backoff = Backoff(FIRST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
     loop {
         holder.request += 1;
         let sent_at = shared.clock.monotonic();
@@ -99,7 +97,7 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
                 if window.may_issue(shared.clock.monotonic()) {
                     return (window, epoch);
                 }
-                backoff.pause().await;
+                sleep(backoff.next_pause()).await;
                 continue;
             }
             Err(refusal) => refusal,
@@ -111,7 +109,7 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
             }
             refusal => Unavailability::Refused(refusal),
         }));
-        backoff.pause().await;
+        sleep(backoff.next_pause()).await;
     }
 }
 
@@ -127,7 +125,7 @@ async fn submit_until_answered(shared: &Shared, command: &Command, backoff: &mut
                 }
             }
         }
-        backoff.pause().await;
+        sleep(backoff.next_pause()).await;
     }
 }
 
@@ -138,7 +136,7 @@ async fn request(shared: &Shared, command: &Command) -> Result<Reply, RequestErr
 
 /// Renews the current lease until it has expired or is lost.
 async fn keep_renewing(shared: &Shared, holder: HolderId) {
-    let mut backoff = Backoff(FIRST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
     while let Some(window) = shared.window() {
         let now = shared.clock.monotonic();
         shared.metrics.set_lease_remaining(window.stop_at().saturating_sub(now));
@@ -150,17 +148,17 @@ async fn keep_renewing(shared: &Shared, holder: HolderId) {
         // as the allocators' time has caught up.
         if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() || shared.is_lease_in_doubt() {
             match renew(shared, holder, &window, now).await {
-                Ok(true) if backoff.0 == FIRST_PAUSE => {}
+                Ok(true) if !backoff.has_paused() => {}
                 Ok(true) => {
                     tracing::info!("the worker lease is renewed again");
-                    backoff = Backoff(FIRST_PAUSE);
+                    backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
                 }
                 Ok(false) => return,
                 Err(error) => {
-                    if backoff.0 == FIRST_PAUSE {
+                    if !backoff.has_paused() {
                         tracing::warn!(error = %Chain(&error), "could not renew the worker lease; trying again");
                     }
-                    pause = backoff.next();
+                    pause = backoff.next_pause();
                 }
             }
         }
@@ -209,18 +207,6 @@ async fn release(shared: &Shared, holder: HolderId, window: &WorkerWindow) {
     match timeout(RELEASE_TIMEOUT, shared.allocator.submit(command)).await {
         Ok(Ok(Reply::WorkerReleased | Reply::Refused(Refusal::LeaseNotLive(_)))) => {}
         outcome => tracing::debug!(?outcome, "the worker ID was not released; it is free once its lease has expired"),
-    }
-}
-
-impl Backoff {
-    fn next(&mut self) -> Duration {
-        let pause = self.0;
-        self.0 = (pause * 2).min(LONGEST_PAUSE);
-        pause
-    }
-
-    async fn pause(&mut self) {
-        sleep(self.next()).await;
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, Refusal};
+use stint_model::backoff::Backoff;
 use stint_model::ids::ports::id_source::{IdError, NamespaceSource};
 
 use crate::health::{Component, Condition};
@@ -29,7 +30,8 @@ impl WarmUp {
     ///
     /// A missing namespace is reported, but doesn't block readiness, because creating the namespace takes a ready node.
     pub async fn run(self, ids: Arc<dyn NamespaceSource>, mut waiting: Vec<NamespaceName>) {
-        let (mut pause, mut is_ready) = (FIRST_PAUSE, false);
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut is_ready = false;
         while !waiting.is_empty() {
             let (mut missing, mut cold) = (Vec::new(), Vec::new());
             for name in std::mem::take(&mut waiting) {
@@ -48,8 +50,7 @@ impl WarmUp {
                 (true, false) => Condition::Degraded([missing, cold].concat()),
                 (true, true) => Condition::Healthy,
             };
-            tokio::time::sleep(pause).await;
-            pause = LONGEST_PAUSE.min(pause * 2);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
         std::future::pending::<()>().await;
     }
