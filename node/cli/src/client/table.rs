@@ -1,5 +1,7 @@
 //! Prints tables as aligned plain text.
 
+use unicode_width::UnicodeWidthStr as _;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Align {
     Left,
@@ -26,13 +28,16 @@ impl Table {
     /// Formats the lines, without trailing spaces.
     pub(super) fn lines(&self) -> Vec<String> {
         let width = |column: usize| {
-            self.rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0)
+            self.rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.width()).max().unwrap_or(0)
         };
         let widths: Vec<_> = (0..self.aligns.len()).map(width).collect();
         let line = |row: &Vec<String>| {
-            let cells = row.iter().zip(&widths).zip(&self.aligns).map(|((cell, width), align)| match align {
-                Align::Left => format!("{cell:<width$}"),
-                Align::Right => format!("{cell:>width$}"),
+            let cells = row.iter().zip(&widths).zip(&self.aligns).map(|((cell, width), align)| {
+                let padding = " ".repeat(width - cell.width());
+                match align {
+                    Align::Left => format!("{cell}{padding}"),
+                    Align::Right => format!("{padding}{cell}"),
+                }
             });
             cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
         };
@@ -56,6 +61,14 @@ mod tests {
         table.row(&["bücher".into(), "7".into(), "x".into()]);
         table.row(&["a".into(), "12345".into(), String::new()]);
         assert_eq!(table.lines(), ["name      ids  note", "bücher      7  x", "a       12345"]);
+    }
+
+    #[test]
+    fn a_wide_character_takes_two_columns_and_a_combining_one_none() {
+        let mut table = Table::new([("name", Align::Left), ("ids", Align::Right)]);
+        table.row(&["東京都".into(), "1".into()]);
+        table.row(&["e\u{301}".into(), "2".into()]);
+        assert_eq!(table.lines(), ["name    ids", "東京都    1", "e\u{301}         2"]);
     }
 
     #[test]
