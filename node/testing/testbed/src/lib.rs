@@ -20,9 +20,12 @@ pub mod redis;
 pub mod redis_cluster;
 pub mod tcp_proxy;
 
+use std::cell::RefCell;
 use std::fmt::Display;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::net::Ipv4Addr;
 use std::time::{Duration, SystemTime};
+
+use tokio::net::TcpSocket;
 
 /// How long a test waits before it fails. Successful tests don't reach this limit.
 pub const DEADLINE: Duration = Duration::from_secs(30);
@@ -86,17 +89,22 @@ pub fn free_address() -> String {
     format!("127.0.0.1:{}", free_port())
 }
 
-/// A free port, from a range in which the system doesn't choose ports by itself.
+/// A free port, which stays reserved until this thread ends, and so for the rest of the test.
+///
+/// The port stays bound to a socket that never listens, so Linux gives it to no other program that asks for any port.
+/// A server can still bind it by its number, because servers set `SO_REUSEADDR`, as this socket does. While no server
+/// runs, connections are refused as usual.
 pub fn free_port() -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = u16::try_from(std::process::id() % 100).expect("it is below 100") * 100;
-    loop {
-        let port = 20_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 12_000;
-        // Only binds, without listening. A child process that is just starting could inherit a listening socket, and
-        // keep the port in use.
-        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
-        if socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok() {
-            return port;
-        }
+    thread_local! {
+        static RESERVATIONS: RefCell<Vec<TcpSocket>> = const { RefCell::new(Vec::new()) };
     }
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).expect("a socket takes this option");
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).expect("a port is free");
+    let port = socket.local_addr().expect("it is bound").port();
+    // macOS doesn't let two sockets bind the same address, so the server couldn't start.
+    if cfg!(target_os = "linux") {
+        RESERVATIONS.with_borrow_mut(|reservations| reservations.push(socket));
+    }
+    port
 }

@@ -1,14 +1,12 @@
 //! A cluster in one process, with real sockets and logs. Tests can stop and start each node.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_testbed::wait_for;
+use stint_testbed::{free_address, wait_for};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
@@ -222,11 +220,4 @@ impl TestNode {
     pub(super) fn try_group(&self) -> Option<&Arc<Group>> {
         self.member.group()
     }
-}
-
-/// A free port on a loopback address of its own. On 127.0.0.1, any connection could take the port while it is unused.
-fn free_address() -> String {
-    static NEXT: AtomicU8 = AtomicU8::new(1);
-    let host = Ipv4Addr::new(127, 26, 1, NEXT.fetch_add(1, Ordering::Relaxed));
-    std::net::TcpListener::bind((host, 0)).unwrap().local_addr().unwrap().to_string()
 }
