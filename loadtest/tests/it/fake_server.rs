@@ -204,7 +204,7 @@ impl FakeServer {
 
 /// Takes this long, as a slow server does.
 pub(crate) async fn take(time: Duration) {
-    let _ = tokio::time::timeout(time, std::future::pending::<()>()).await;
+    tokio::time::sleep(time).await;
 }
 
 async fn unless_frozen(State(state): State<HandlerState>, request: Request, next: Next) -> Response {

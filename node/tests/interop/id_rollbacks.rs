@@ -47,7 +47,8 @@ async fn reveals_a_rollback(language: &str, count: usize, with_clocks: bool) {
             scrambled.push(id);
         }
     }
-    let _ = tokio::time::timeout(Duration::from_secs(2), std::future::pending::<()>()).await;
+    // Within two seconds, all nodes drop their blocks.
+    stint_testbed::let_pass(Duration::from_secs(2)).await;
     let mut redis = RespClient::signed_in(&machines.trio.resp[count - 1], KEY).await.unwrap();
     assert!(redis.number("INCR plain").await > Some(1_000_000), "{case}");
     machines.only_alarm(&case).await;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use stint_idgen::Lane;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
-use tokio::time::{Instant, advance, timeout};
+use tokio::time::{Instant, advance};
 
 use super::*;
 
@@ -36,7 +36,7 @@ impl KeySource for Source {
             return Err(IdError::LaneTaken);
         }
         if self.is_down.load(Ordering::Relaxed) {
-            let _ = timeout(PATIENCE, std::future::pending::<()>()).await;
+            tokio::time::sleep(PATIENCE).await;
             return Err(IdError::Stalled { waited: PATIENCE });
         }
         Ok(self.lane.key(self.next.fetch_add(1, Ordering::Relaxed)).expect("a test uses few keys"))

@@ -67,6 +67,12 @@ pub async fn wait_up_to<T>(limit: Duration, what: impl Display, mut attempt: imp
     }
 }
 
+/// Lets real time pass. Use it only if that time is what the test is about: the length of a fault, or a time that the
+/// manual promises. A busy machine makes the pause longer, which must not fail the test.
+pub async fn let_pass(time: Duration) {
+    tokio::time::sleep(time).await;
+}
+
 /// For tests whose steps must all happen on the same date: if the day ends within a few minutes, waits for the next one.
 /// The time zone is `hours_east` of UTC.
 pub async fn away_from_midnight(hours_east: u64) {

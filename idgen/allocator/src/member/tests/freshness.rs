@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::TryStreamExt as _;
 use openraft::async_runtime::WatchReceiver;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternAction, Reply, Stamped, State};
-use stint_testbed::{eventually, wait_for};
+use stint_testbed::{eventually, let_pass, wait_for};
 use tokio::time::timeout;
 
 use super::cluster::TestCluster;
@@ -91,8 +91,8 @@ async fn followers_learn_of_a_commit_without_a_heartbeat_and_remember_it_after_a
     let all_know = || cluster.nodes().all(|node| node.group().floor(&links()) == Some(end));
     eventually("all members apply the grant", || async { all_know() }).await;
 
-    // Nothing else is written after the commit, so only the upkeep stores its index.
-    let _ = timeout(Duration::from_millis(2_500), std::future::pending::<()>()).await;
+    // Nothing else is written after the commit, so only the upkeep stores its index, once a second.
+    let_pass(Duration::from_millis(2_500)).await;
     for member in 1..=3 {
         cluster.stop_node(member).await;
     }
@@ -150,8 +150,9 @@ async fn an_export_during_an_election_covers_a_grant_that_the_leader_confirmed_j
     cluster.silence_node(leader);
     let holder = cluster.holder_through(follower);
     let (export, ()) = tokio::join!(holder.export(), async {
-        // By then, the follower has given up waiting for the leader.
-        let _ = timeout(Duration::from_millis(400), std::future::pending::<()>()).await;
+        let follower = cluster.node(follower).group();
+        let has_given_up = || async { follower.silent_leader() == Some(leader) };
+        eventually("the follower gives up waiting for the leader", has_given_up).await;
         set_timers(&cluster, true);
     });
     let (export, mut imported) = (export.unwrap().state, State::default());

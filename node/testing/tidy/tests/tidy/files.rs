@@ -40,11 +40,10 @@ const TOP_LEVEL: [&str; 13] = [
 const LEFT_BEHIND: [&str; 2] = ["stint-data", "target"];
 
 /// The files of tests that may sleep: in a loop until a condition holds, with a deadline, or for the length of a fault.
-const MAY_SLEEP: [&str; 3] =
-    ["node/testing/chaos/pace.rs", "node/testing/testbed/src/lib.rs", "idgen/allocator/src/log_store/tests.rs"];
+const MAY_SLEEP: [&str; 4] = ["loadtest/tests/it/fake_server.rs", "node/testing/chaos/pace.rs", "node/testing/testbed/src/lib.rs", "idgen/allocator/src/log_store/tests.rs"];
 
 /// Here, sleeping takes no real time, because the clock is simulated.
-const SIMULATED: [&str; 2] = ["node/testing/sim/", "node/tasks/src/hedge.rs"];
+const SIMULATED: [&str; 3] = ["node/ids/src/fallback/tests.rs", "node/testing/sim/", "node/tasks/src/hedge.rs"];
 
 /// A source file isn't named `mod.rs`, and has a header.
 pub(crate) fn shape(source: &Source) -> Vec<Violation> {
@@ -102,6 +101,10 @@ pub(crate) fn embedded(source: &Source) -> Vec<Violation> {
 }
 
 fn is_sleep(code: &str) -> bool {
+    // A timeout of something that never ends is a sleep too.
+    if code.contains("timeout(") && code.contains("pending") {
+        return true;
+    }
     let mut words = code.split(|it: char| !it.is_alphanumeric() && it != '_');
     words.any(|word| word == "time" || word == "thread") && words.any(|word| word == "sleep")
 }

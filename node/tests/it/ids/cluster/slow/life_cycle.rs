@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::sickness::{serve_ordered, set_fault, start};
 use crate::support::faults::DISK_IS_SLOW;
-use crate::support::{Cluster, eventually};
+use crate::support::{Cluster, eventually, let_pass};
 
 /// Waits until `member` has logged a leader after `previous`, and checks the line.
 async fn has_logged_successor(cluster: &Cluster, member: u64, previous: u64) {
@@ -60,7 +60,7 @@ async fn a_slow_disk_and_a_frozen_process_are_logged() {
 
     for (process, log) in [(cluster.node(follower), log.as_str()), (&client, "serve-1")] {
         process.signal(Signal::STOP);
-        let _ = tokio::time::timeout(Duration::from_millis(1_600), std::future::pending::<()>()).await;
+        let_pass(Duration::from_millis(1_600)).await;
         process.signal(Signal::CONT);
         assert!(cluster.line(log, &["stood still", "WARN"]).await["stalled_ms"].as_u64() > Some(1_000));
         assert!(process.admin_client().sample::<f64>("stint_process_stalled_seconds_total").await > Some(1.0));
@@ -78,7 +78,7 @@ async fn a_member_that_is_stopped_again_and_again_is_reported_as_short_of_cpu_ti
         loop {
             for (signal, ms) in [(Signal::STOP, 300), (Signal::CONT, 20)] {
                 member.signal(signal);
-                let _ = tokio::time::timeout(Duration::from_millis(ms), std::future::pending::<()>()).await;
+                let_pass(Duration::from_millis(ms)).await;
             }
         }
     };

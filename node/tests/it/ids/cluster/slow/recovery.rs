@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::json;
-use tokio::time::{Instant, interval, timeout};
+use tokio::time::{Instant, interval};
 
 use super::older_data::{RESTORED, back_up, restore, roll_back};
 use super::sickness::{faults_of, set_cut};
 use crate::support::cluster_tls::secured;
-use crate::support::{Client, Cluster, Program, create_orders, draw, eventually, last_line, run, run_client};
+use crate::support::{Client, Cluster, Program, create_orders, draw, eventually, last_line, let_pass, run, run_client};
 
 const PROMISED: Duration = Duration::from_secs(2);
 
 /// Lets the time pass within which nodes drop their blocks. Drawing IDs meanwhile would use the blocks up.
 async fn wait_as_promised() {
-    let _ = timeout(PROMISED, std::future::pending::<()>()).await;
+    let_pass(PROMISED).await;
 }
 
 async fn next(node: &Program) -> u64 {
@@ -103,20 +103,20 @@ async fn a_node_that_was_cut_off_drops_its_blocks_when_it_is_back() {
     }
 }
 
-/// Draws large batches until `end`. Returns the longest time that one took, and when the last old ID came.
-async fn keep_busy(client: Client, end: Instant) -> (Duration, Instant) {
-    let (mut longest, mut last_old) = (Duration::ZERO, Instant::now());
+/// Draws large batches until `end`. None may fail, as it would if it waited too long. Returns when the last old ID came.
+async fn keep_busy(client: Client, end: Instant) -> Instant {
+    let mut last_old = Instant::now();
     let mut pace = interval(Duration::from_millis(50));
     while pace.tick().await < end {
         let began = Instant::now();
         let answer =
             client.post("/api/v1/ids", &json!({ "namespace": "orders", "count": 5_000, "as": "ranges" })).await;
-        longest = longest.max(began.elapsed());
+        assert_eq!(answer.status, 200, "{answer:?}");
         if answer.json()["ranges"][0]["start"].as_u64().unwrap_or_else(|| panic!("{answer:?}")) < RESTORED {
             last_old = began;
         }
     }
-    (longest, last_old)
+    last_old
 }
 
 #[tokio::test]
@@ -132,8 +132,8 @@ async fn busy_nodes_issue_new_ids_within_two_seconds_of_a_declared_loss() {
     };
     let busy = futures_util::future::join_all(nodes.iter().map(|node| keep_busy(node.client(), end)));
     let (busy, recovered) = tokio::join!(busy, recovering);
-    for (longest, last_old) in busy {
-        assert!(longest < PROMISED && last_old < recovered + PROMISED, "{longest:?}, {:?}", last_old - recovered);
+    for last_old in busy {
+        assert!(last_old < recovered + PROMISED, "{:?}", last_old - recovered);
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::program::fleet_faults::finds;
 use crate::support::fleet::{Fleet, FleetOptions, ready};
-use crate::support::{Program, RespClient, create_orders, eventually, free_address, in_parallel};
+use crate::support::{Program, RespClient, create_orders, eventually, free_address, in_parallel, let_pass};
 
 /// How long a caller waits: longer than the second after which it counts, and shorter than the server's timeouts.
 const PATIENCE: Duration = Duration::from_millis(1_400);
@@ -100,7 +100,7 @@ async fn callers_who_give_up_on_ids_are_counted_on_both_ports() {
     create_orders(&admin).await;
     admin.post("/api/v1/namespaces", &json!({ "name": "invoices", "ordered": true })).await;
     let key = admin.post("/api/v1/keys", &json!({ "name": "shop", "owner": "shop", "scopes": ["ids"] })).await.json();
-    let pause = async || drop(timeout(PATIENCE, std::future::pending::<()>()).await);
+    let pause = || let_pass(PATIENCE);
 
     // Each command checks its API key, which is cached for a second.
     eventually("an abandoned command", || async {
