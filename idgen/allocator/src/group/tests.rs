@@ -205,10 +205,9 @@ async fn a_second_start_grants_without_waiting_for_a_timeout() {
     group.submit(create_links()).await.unwrap();
     grants(&group, 0..500).await;
     group.stop().await;
-    let began = tokio::time::Instant::now();
-    let group = open_in(dir.path()).await;
-    granted(group.submit(grant(1_000, 1)).await.unwrap());
-    let took = began.elapsed();
-    assert!(took < options(&TestClock::new()).submit_timeout, "{took:?}");
+    let patient = GroupOptions { submit_timeout: Duration::from_hours(1), ..options(&TestClock::new()) };
+    let opening = Group::open_single(dir.path(), 1, patient);
+    let group = stint_testbed::unless_hung("the start", opening).await.unwrap();
+    granted(stint_testbed::unless_hung("the grant", group.submit(grant(1_000, 1))).await.unwrap());
     group.stop().await;
 }

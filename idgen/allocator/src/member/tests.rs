@@ -16,7 +16,7 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use stint_idgen::allocator::{Command, Reply};
 use stint_idgen::snowflake::Epoch;
-use stint_testbed::wait_for;
+use stint_testbed::{DEADLINE, wait_for};
 
 use self::cluster::TestCluster;
 use super::super::testing::{create_links, grant, granted};
@@ -64,10 +64,12 @@ async fn a_leader_that_stops_transfers_leadership_and_can_return() {
     let holder = cluster.holder();
     holder.submit(create_links()).await.unwrap();
     let leader = cluster.leader().await;
+    // Without elections, only a transfer can give the others a leader.
+    for node in cluster.nodes() {
+        node.group().raft().runtime_config().elect(false);
+    }
     cluster.stop_node(leader).await;
-    let began = tokio::time::Instant::now();
     granted(holder.submit(grant(1, 1)).await.unwrap());
-    assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
     cluster.start_node(leader, false);
     cluster.wait_for_leader().await;
     assert_ne!(cluster.leader().await, leader);
@@ -124,9 +126,9 @@ async fn a_silent_leader_holds_up_no_change_of_members() {
     let leader = cluster.leader().await;
     let holder = cluster.holder_through(1 + leader % 3);
     cluster.silence_node(leader);
-    let began = tokio::time::Instant::now();
-    holder.change_members(MemberChange::Remove { node_id: leader }).await.unwrap();
-    assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
+    // A follower that waited for the leader's answer would take a minute.
+    let removal = holder.change_members(MemberChange::Remove { node_id: leader });
+    tokio::time::timeout(DEADLINE, removal).await.expect("it doesn't wait for the leader").unwrap();
     let expected: Vec<_> = (1..=3).filter(|node_id| *node_id != leader).collect();
     assert_eq!(holder.status().await.unwrap().voters, expected);
     // The removal can be repeated, for example after its answer was lost. Other numbers are refused.

@@ -120,14 +120,17 @@ async fn a_paused_redis_delays_only_one_request() {
     node.cache.put_link(&link(7, 1), at(0));
     node.settle().await;
     redis.pause();
-    let began = Instant::now();
+    // From here on, time passes only while something waits.
+    tokio::time::pause();
+    let began = tokio::time::Instant::now();
     assert_eq!(node.version(7).await, None);
     assert!(began.elapsed() < 2 * TIMEOUT, "it waited twice: {:?}", began.elapsed());
-    let began = Instant::now();
+    let began = tokio::time::Instant::now();
     for _ in 0..1000 {
         assert_eq!(node.version(7).await, None);
     }
-    assert!(began.elapsed() < TIMEOUT, "another request waited: {:?}", began.elapsed());
+    assert_eq!(began.elapsed(), Duration::ZERO, "another request waited");
+    tokio::time::resume();
     redis.resume();
     node.replay(at(0), &[]).await;
     assert_eq!(node.version(7).await, Some(1));

@@ -4,20 +4,12 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, interval, timeout};
 
-use crate::support::{Client, Cluster, Program, Response, create_orders, draw, eventually, in_parallel};
+use crate::support::{Cluster, DEADLINE, Program, Response, create_orders, draw, eventually, in_parallel};
 
 /// An answer from memory takes a millisecond. A node that asked the allocators would try for 1.5 s.
 const AT_ONCE: Duration = Duration::from_millis(1400);
-
-/// Sends a request and expects the answer immediately.
-async fn asked(client: &Client, path: &str) -> Response {
-    let began = Instant::now();
-    let answer = client.get(path).await;
-    assert!(began.elapsed() < AT_ONCE, "{path} took {:?}: {answer:?}", began.elapsed());
-    answer
-}
 
 /// Kills every allocator and waits until a node has noticed it. Returns the node's answer about its readiness.
 async fn without_allocators(cluster: &mut Cluster, node: &Program) -> Response {
@@ -41,22 +33,26 @@ async fn health_is_answered_at_once_while_the_allocators_are_down() {
     for node_id in 1..=3 {
         cluster.take(node_id).kill().await;
     }
+    // If any of these paths asked the allocators, the rounds would take at least a minute.
+    let rounds = async {
     let mut ticks = interval(Duration::from_millis(100));
     for _ in 0..40 {
         for node in [&used, &unused] {
-            asked(&node.admin_client(), "/readyz").await;
-            asked(&node.admin_client(), "/metrics").await;
-            asked(&node.client().with_key(None), "/health").await;
+            node.admin_client().get("/readyz").await;
+            node.admin_client().get("/metrics").await;
+            node.client().with_key(None).get("/health").await;
         }
         ticks.tick().await;
     }
-    let ready = asked(&used.admin_client(), "/readyz").await;
+    };
+    timeout(DEADLINE, rounds).await.expect("the answers come from memory");
+    let ready = used.admin_client().get("/readyz").await;
     assert!(ready.status == 200 && ready.text().contains("continuing with reserved IDs"), "{ready:?}");
-    let ready = asked(&unused.admin_client(), "/readyz").await;
+    let ready = unused.admin_client().get("/readyz").await;
     assert!(ready.status == 503 && ready.text().contains("no IDs are reserved yet"), "{ready:?}");
     // A node that starts now must first reach an allocator.
     let late = cluster.serve(3, &[]).await;
-    assert_eq!(asked(&late.admin_client(), "/readyz").await.status, 503);
+    assert_eq!(late.admin_client().get("/readyz").await.status, 503);
 }
 
 #[tokio::test]

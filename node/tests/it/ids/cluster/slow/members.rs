@@ -1,15 +1,15 @@
 //! Changing the members with `stint cluster`, and which changes it refuses.
 
 use std::net::TcpListener;
-use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::timeout;
 
-use crate::support::{Cluster, eventually, free_address, last_line};
+use crate::support::{Cluster, DEADLINE, eventually, free_address, last_line};
 
-/// Some refusals take a second, because the leader must first notice that members don't answer. This repeats for each
-/// member that is asked.
-const AT_ONCE: Duration = Duration::from_secs(6);
+/// Expects the end of a command before the minute that a change may take, for which it must not wait.
+async fn without_a_timeout<T>(command: impl Future<Output = T>) -> T {
+    timeout(DEADLINE, Box::pin(command)).await.expect("the command doesn't wait for a member")
+}
 
 #[tokio::test]
 async fn members_are_shown_added_removed_and_led_by_command() {
@@ -103,9 +103,7 @@ async fn a_removal_that_would_leave_no_majority_is_refused_with_the_command_that
     cluster.take(dead).kill().await;
     // Try the leader too, because its removal is different: it would begin with a transfer of leadership.
     for node_id in [living, leader] {
-        let began = Instant::now();
-        let line = refused(&cluster, &["remove", &node_id.to_string()]).await;
-        assert!(began.elapsed() < AT_ONCE, "it took {:?}: {line}", began.elapsed());
+        let line = without_a_timeout(refused(&cluster, &["remove", &node_id.to_string()])).await;
         let expected = format!(
             "node {dead} does not answer; start node {dead} again, or remove it first: `stint cluster remove {dead}`"
         );
@@ -158,16 +156,12 @@ async fn a_member_that_hangs_does_not_hold_up_a_change() {
     // The system accepts connections to this port, but no process answers.
     let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
     cluster.addresses.insert(0, hanging.local_addr().unwrap().to_string());
-    let began = Instant::now();
-    expect_output(&cluster, &["transfer"], "another node leads now\n").await;
-    assert!(began.elapsed() < AT_ONCE, "it took {:?}", began.elapsed());
+    without_a_timeout(expect_output(&cluster, &["transfer"], "another node leads now\n")).await;
     let leader = cluster.wait_for_leader().await;
     for follower in (1..=3).filter(|node_id| *node_id != leader) {
         cluster.take(follower).kill().await;
     }
-    let began = Instant::now();
-    refused(&cluster, &["remove", &(1 + leader % 3).to_string()]).await;
-    assert!(began.elapsed() < AT_ONCE, "it took {:?}", began.elapsed());
+    without_a_timeout(refused(&cluster, &["remove", &(1 + leader % 3).to_string()])).await;
 }
 
 #[tokio::test]
@@ -181,9 +175,7 @@ async fn without_a_majority_every_change_is_refused_soon_and_says_why() {
     }
     let dead = (1 + leader % 3).to_string();
     for arguments in [["remove", &dead], ["add", &fourth], ["transfer", &dead]] {
-        let began = Instant::now();
-        let line = refused(&cluster, &arguments).await;
-        assert!(began.elapsed() < AT_ONCE, "it took {:?}: {line}", began.elapsed());
+        let line = without_a_timeout(refused(&cluster, &arguments)).await;
         assert!(line.contains("a majority of the voters (1, 2, 3) must run and reach each other"), "{line}");
     }
     // The failed change has no effect on the other members.
