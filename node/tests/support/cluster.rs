@@ -164,7 +164,7 @@ impl Cluster {
     }
 
     /// A process's log so far. A separate thread writes it, so a line can come after the answer that it belongs to.
-    /// To check that a line is there, wait for it.
+    /// To check that a line is there, wait for it. To check that it isn't, use [`Program::whole_log`].
     pub(crate) fn log(&self, name: &str) -> String {
         std::fs::read_to_string(self.log_file(name)).unwrap_or_default()
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 use rustix::process::{Signal, kill_process};
-use stint_testbed::process::{pid_of, signal_and_wait};
+use stint_testbed::process::{pid_of, signal_and_wait, whole_log};
 use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -147,6 +147,11 @@ impl Program {
     /// What the program has logged so far.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(self.log.as_ref().expect("the log is captured").0.path()).expect("the log is text")
+    }
+
+    /// The log, once all lines that were logged so far are written. Use it to check that the log lacks something.
+    pub(crate) async fn whole_log(&self) -> String {
+        whole_log(&self.child).await
     }
 
     /// A client of the admin port.

@@ -32,7 +32,8 @@ pub(crate) async fn check_everything(mut site: Site, stop_provider: impl AsyncFn
     another_process_finishes_a_sign_in_and_can_send_the_secret_in_the_form(&mut site).await;
     a_wrong_secret_is_named_and_codes_count_as_guesses(&mut site).await;
     a_provider_that_is_down_blocks_only_new_sign_ins(&mut site, stop_provider).await;
-    assert!(!site.log().contains(SECRET) && !site.log().contains("eyJ"), "a secret or a token is in the log");
+    let log = site.whole_log().await;
+    assert!(!log.contains(SECRET) && !log.contains("eyJ"), "a secret or a token is in the log");
 }
 
 pub(crate) fn editor() -> Value {
@@ -153,7 +154,8 @@ async fn a_callback_works_once_and_only_in_its_own_browser(site: &Site) {
     let path = format!("/ui/sso/callback?code={code}&state={state}&iss={}/o/", site.provider_url);
     site.admitted(&site.open(&path, &format!("city=Zürich; {}", own.cookie)).await);
     site.refused(&site.arrive(&own).await, 400, INVALID, "invalid_grant").await;
-    assert!(!site.log().contains(&code) && !site.log().contains(&state));
+    let log = site.whole_log().await;
+    assert!(!log.contains(&code) && !log.contains(&state));
 }
 
 async fn a_new_key_of_the_provider_is_fetched(site: &Site) {

@@ -1,7 +1,7 @@
 //! A server as a child process. It is killed by its process ID, never by name, and always ends with the run.
 
-use std::fs::OpenOptions;
-use std::path::Path;
+use std::fs::{self, OpenOptions};
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
@@ -81,6 +81,24 @@ pub fn signal_and_wait(child: &Child, signal: Signal) -> anyhow::Result<()> {
     // `NOWAIT` doesn't reap the process, so that its owner still gets the exit status.
     waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
     Ok(())
+}
+
+/// The log of a running `stint` whose standard error is a file, with all lines that it has logged so far. Use it to
+/// check that the log lacks something.
+///
+/// A separate thread writes the log, so a line can come after the answer that it belongs to. Adding a line wakes that
+/// thread, and it sleeps again when it has written all lines.
+pub async fn whole_log(child: &Child) -> String {
+    let process = PathBuf::from(format!("/proc/{}", child.id().expect("it runs")));
+    let is_written = || {
+        let mut threads = fs::read_dir(process.join("task")).expect("Linux lists each process's threads").flatten();
+        threads.any(|thread| {
+            let status = fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+            status.contains("(stint-log) S")
+        })
+    };
+    crate::eventually("the log's thread has written all lines", || async { is_written() }).await;
+    fs::read_to_string(process.join("fd/2")).expect("the log is a text file")
 }
 
 /// Starts another project's server without output. It is killed when the returned handle is dropped.

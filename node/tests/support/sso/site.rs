@@ -88,6 +88,11 @@ impl Site {
         std::fs::read_to_string(self.dir.path().join("log")).unwrap()
     }
 
+    /// The logs of all starts, once the running node has written all its lines.
+    pub(crate) async fn whole_log(&self) -> String {
+        stint_testbed::process::whole_log(self.node.as_ref().expect("the node runs")).await
+    }
+
     /// The line in the log about the latest refusal.
     pub(crate) fn last_refusal(&self) -> String {
         self.log().lines().rfind(|line| line.contains("single sign-on was refused")).unwrap_or_default().to_owned()

@@ -21,7 +21,7 @@ async fn the_doctor_advises_to_wait_only_while_a_synchronous_replica_is_down() {
         unreachable!()
     };
     diagnoses(node, "Replication is asynchronous").await;
-    let log = fleet.allocators.log("serve-1");
+    let log = node.whole_log().await;
     assert!(!log.contains("forked"), "a first start warns of healthy replicas: {log}");
     primary.wait_for(&[complete, behind]);
     diagnoses(node, "New links wait for a synchronous replica").await;

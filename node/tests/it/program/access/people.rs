@@ -120,7 +120,7 @@ async fn a_fleet_keeps_the_same_rules_and_every_node_sees_a_change_within_second
     assert_eq!(here.sign_in_as("fleet@example.com", PASSWORD).await.status, 401);
 
     let written =
-        [fleet.allocators.log("serve-1"), fleet.nodes[0].admin_client().get("/metrics").await.text().to_owned()];
+        [fleet.nodes[0].whole_log().await, fleet.nodes[0].admin_client().get("/metrics").await.text().to_owned()];
     assert!(written[0].contains("invitation.reset") && written[1].contains("/ui/invitation"), "{written:?}");
     assert!(written.iter().all(|text| !text.contains(&reset) && !text.contains(PASSWORD)));
 }

@@ -141,7 +141,7 @@ async fn a_key_that_was_revoked_in_the_database_is_named() {
     assert_eq!(admin.with_key(None).get("/api/v1/keys").await.status, 401);
     fleet.allocators.wait_for_log("serve-1", &["revoked, expired or removed"]).await;
     assert_eq!(refusals(&fleet.allocators), ["forbidden http old \"blog\" -", "unauthorized http old \"blog\" -"]);
-    assert!(!fleet.allocators.log("serve-1").contains("unknown or missing"), "a scanner gets no line");
+    assert!(!fleet.nodes[0].whole_log().await.contains("unknown or missing"), "a scanner gets no line");
     assert_eq!(ended_key_refusals(&fleet.nodes[0]).await, on_ports(1, 0));
 }
 

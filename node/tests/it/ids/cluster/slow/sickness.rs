@@ -122,7 +122,10 @@ async fn a_stall_of_all_disks_is_reported_and_ends_no_member() {
     set_fault(&cluster, &[1, 2, 3], DISK_HANGS, false);
     cluster.wait_for_verdict("healthy: ").await;
     wait_for_readiness(&node, 200).await;
-    assert!(["1", "2", "3"].iter().all(|member| !cluster.log(member).contains("doesn't answer: handing over")));
+    for member in 1..=3 {
+        let log = cluster.node(member).whole_log().await;
+        assert!(!log.contains("doesn't answer: handing over"), "{log}");
+    }
 }
 
 #[tokio::test]

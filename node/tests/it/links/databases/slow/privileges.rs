@@ -56,14 +56,15 @@ async fn the_documented_setup_for_supabase_hides_the_tables_from_its_data_api() 
 
     // Searching must work without access to the schema in which the Postgres extensions are installed.
     server.execute("REVOKE USAGE ON SCHEMA extensions FROM stint");
-    let (node, cluster) = serve(&url, &[]).await;
+    let (node, _cluster) = serve(&url, &[]).await;
     let code = create(&node.client(), "https://example.com/needle").await;
     eventually("it is indexed", || async { server.execute("SELECT count(*) FROM stint.link_search") == "1" }).await;
     assert_eq!(node.client().get("/api/v1/links?q=needle").await.json()["links"][0]["code"], code.as_str());
     let plan = "SET ROLE stint; SET search_path = stint; SET enable_seqscan = off;
                 EXPLAIN SELECT key FROM link_search WHERE text LIKE '%needle%'";
     assert_says(&server.execute(plan), &["link_search_by_text"]);
-    assert!(!cluster.log("serve-1").contains("run `"), "{}", cluster.log("serve-1"));
+    let log = node.whole_log().await;
+    assert!(!log.contains("run `"), "{log}");
 }
 
 #[tokio::test]

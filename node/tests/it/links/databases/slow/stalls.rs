@@ -128,7 +128,7 @@ async fn a_visit_that_has_queued_for_its_link_does_not_make_a_slow_standby_look_
     let (visit, ()) = tokio::join!(client.get("/busy-link"), async {
         sqlx::raw_sql("SELECT pg_sleep(3); ROLLBACK").execute(&mut lock).await.unwrap();
     });
-    let log = fleet.allocators.log("serve-1");
+    let log = fleet.nodes[0].whole_log().await;
     assert!(visit.status == 302 && !log.contains("refusing all changes"), "{visit:?} {log}");
 }
 

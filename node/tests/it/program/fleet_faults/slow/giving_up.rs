@@ -83,8 +83,8 @@ async fn callers_who_give_up_on_a_locked_table_are_counted_unless_they_are_stran
 
     let statement = logs.line("serve-1", &["slow statement", "elapsed_ms"]).await;
     assert!(statement.to_string().len() < 300, "it has no SQL: {statement}");
+    let log = node.whole_log().await;
     assert!(logs.lines("serve-1", "a caller gave up").len() <= 4, "only the first of each route is logged");
-    let log = logs.log("serve-1");
     for marked in ["marked-", &node.key, "db.statement"] {
         assert!(!log.contains(marked), "{marked} is in {log}");
     }
