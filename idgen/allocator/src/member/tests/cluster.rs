@@ -1,13 +1,16 @@
 //! A cluster in one process, with real sockets and logs. Tests can stop and start each node.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use std::thread::available_parallelism;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use stint_testbed::{free_address, wait_for};
 use tempfile::TempDir;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 
 use super::super::super::group::{Group, GroupOptions, Storage};
@@ -42,12 +45,27 @@ pub(super) struct TestNode {
     failure: Arc<Mutex<Option<String>>>,
 }
 
+/// Waits until a core is free for this test's clusters, and keeps it until the test's thread ends.
+///
+/// Members hold elections in real time. If more clusters run than there are cores, members miss heartbeats, and the
+/// leader changes in the middle of a test.
+async fn reserve_core() {
+    static CORES: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(available_parallelism().unwrap().get()));
+    thread_local! {
+        static RESERVED: RefCell<Option<SemaphorePermit<'static>>> = const { RefCell::new(None) };
+    }
+    if RESERVED.with_borrow(Option::is_none) {
+        RESERVED.set(Some(CORES.acquire().await.unwrap()));
+    }
+}
+
 impl TestCluster {
     pub(super) async fn found(size: u64) -> Self {
         Self::found_with(size, |_| {}).await
     }
 
     pub(super) async fn found_with(size: u64, change: fn(&mut GroupOptions)) -> Self {
+        reserve_core().await;
         let founders: BTreeMap<_, _> = (1..=size).map(|node_id| (node_id, free_address())).collect();
         let (dir, nodes) = (tempfile::tempdir().unwrap(), BTreeMap::new());
         let (holders, silence) = (Connections::default(), Silence::default());
