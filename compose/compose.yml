@@ -101,7 +101,7 @@ x-postgres-exporter: &postgres-exporter
 services:
   nginx:
     <<: *hardened
-    image: ${NGINX_IMAGE:-nginx:1.30.8}
+    image: ${NGINX_IMAGE:-nginx:1.30.9}
     entrypoint: [/bin/sh, /etc/stint/start]
     # To change the owner of its temporary files, to switch to the workers' user, to read a certificate's key that
     # belongs to another user, and to reopen the log.

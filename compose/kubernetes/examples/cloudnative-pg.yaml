@@ -14,5 +14,5 @@ spec:
       method: any
       number: 1
       # Without this, the operator promotes the last instance even if only the two lost ones had the latest links.
-      # It needs CloudNativePG 1.28 or later.
+      # Use CloudNativePG 1.30.3 or later: earlier versions can lose confirmed writes even with this.
       failoverQuorum: true
