@@ -25,7 +25,9 @@ pub(crate) use stint_testbed::http::{Client, Response};
 pub(crate) use stint_testbed::postgres::{self, Postgres, fresh_database};
 pub(crate) use stint_testbed::redis::Redis;
 pub(crate) use stint_testbed::tcp_proxy::TcpProxy;
-pub(crate) use stint_testbed::{DEADLINE, away_from_midnight, countries, eventually, faketime, faults, free_address, let_pass};
+pub(crate) use stint_testbed::{
+    DEADLINE, away_from_midnight, countries, eventually, faketime, faults, free_address, let_pass,
+};
 
 pub(crate) use self::browser::{Browser, addresses};
 pub(crate) use self::cluster::{Cluster, SECRET, create_orders, draw, last_line};

@@ -125,7 +125,8 @@ mod tests {
         let (leader, own) = (1, 2);
         let counts = |uptime_s, peers: &[NodeId]| {
             let uptime = Duration::from_secs(uptime_s);
-            let hello = Hello { node_id: 3, uptime, healthy_peers: peers.iter().copied().collect(), ..Hello::default() };
+            let hello =
+                Hello { node_id: 3, uptime, healthy_peers: peers.iter().copied().collect(), ..Hello::default() };
             is_cut_off(&hello, leader, own, CURRENT_FOR)
         };
         assert!(counts(3, &[own]));

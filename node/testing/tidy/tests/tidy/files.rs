@@ -40,7 +40,12 @@ const TOP_LEVEL: [&str; 13] = [
 const LEFT_BEHIND: [&str; 2] = ["stint-data", "target"];
 
 /// The files of tests that may sleep: in a loop until a condition holds, with a deadline, or for the length of a fault.
-const MAY_SLEEP: [&str; 4] = ["loadtest/tests/it/fake_server.rs", "node/testing/chaos/pace.rs", "node/testing/testbed/src/lib.rs", "idgen/allocator/src/log_store/tests.rs"];
+const MAY_SLEEP: [&str; 4] = [
+    "loadtest/tests/it/fake_server.rs",
+    "node/testing/chaos/pace.rs",
+    "node/testing/testbed/src/lib.rs",
+    "idgen/allocator/src/log_store/tests.rs",
+];
 
 /// Here, sleeping takes no real time, because the clock is simulated.
 const SIMULATED: [&str; 3] = ["node/ids/src/fallback/tests.rs", "node/testing/sim/", "node/tasks/src/hedge.rs"];

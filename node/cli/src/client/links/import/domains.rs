@@ -32,7 +32,13 @@ impl Hosts {
             (Err(error), _) => return Err(error.into()),
         };
         let default = chosen.filter(|host| *host != first_host).map(str::to_owned);
-        let mut domains = Domains { first: Some(first_host), public_url: Some(public_url), ignore_case, default, ..Domains::default() };
+        let mut domains = Domains {
+            first: Some(first_host),
+            public_url: Some(public_url),
+            ignore_case,
+            default,
+            ..Domains::default()
+        };
         for domain in &listed {
             let hosts = if takes_links(domain) { &mut domains.open } else { &mut domains.closed };
             hosts.insert(domain.text("host"));

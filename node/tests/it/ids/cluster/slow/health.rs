@@ -35,15 +35,15 @@ async fn health_is_answered_at_once_while_the_allocators_are_down() {
     }
     // If any of these paths asked the allocators, the rounds would take at least a minute.
     let rounds = async {
-    let mut ticks = interval(Duration::from_millis(100));
-    for _ in 0..40 {
-        for node in [&used, &unused] {
-            node.admin_client().get("/readyz").await;
-            node.admin_client().get("/metrics").await;
-            node.client().with_key(None).get("/health").await;
+        let mut ticks = interval(Duration::from_millis(100));
+        for _ in 0..40 {
+            for node in [&used, &unused] {
+                node.admin_client().get("/readyz").await;
+                node.admin_client().get("/metrics").await;
+                node.client().with_key(None).get("/health").await;
+            }
+            ticks.tick().await;
         }
-        ticks.tick().await;
-    }
     };
     timeout(DEADLINE, rounds).await.expect("the answers come from memory");
     let ready = used.admin_client().get("/readyz").await;
