@@ -19,7 +19,7 @@ use super::super::super::rpc::ClusterSecret;
 use super::super::super::server::RpcServer;
 use super::super::super::transport::{Connections, TcpDialer};
 use super::super::{AllocatorMember, MemberOptions};
-use super::silence::{Silence, SilenceableDialer};
+use super::silence::{ConfinedDialer, Silence, SilenceableDialer};
 use crate::ports::clock::SystemClock;
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::OsEntropy;
@@ -204,6 +204,16 @@ impl TestCluster {
     /// A client that knows the address of only one node.
     pub(super) fn holder_through(&self, node_id: u64) -> RemoteAllocator {
         self.holder_of(vec![self.address(node_id)], Some(SECRET), None)
+    }
+
+    /// A client that reaches only one node, even after that node has named the others.
+    pub(super) fn holder_confined_to(&self, node_id: u64) -> RemoteAllocator {
+        let address = self.address(node_id);
+        let dialer = ConfinedDialer(address.clone());
+        let secret = Some(ClusterSecret::of(SECRET));
+        let options =
+            RemoteOptions { addresses: vec![address], secret, cluster_id: None, patience: Duration::from_secs(5) };
+        RemoteAllocator::new(options, &(Arc::new(dialer) as _), &self.holders)
     }
 
     /// A client whose connections to one node stay silent.

@@ -172,7 +172,7 @@ async fn a_follower_never_says_that_a_namespace_a_pattern_or_a_pool_does_not_exi
     // The follower still hears the leader, but it can't ask whether there are entries that it hasn't received yet.
     cluster.silence_calls(follower, leader);
 
-    let holder = cluster.holder_through(follower);
+    let holder = cluster.holder_confined_to(follower);
     let name = "orders".parse().unwrap();
     let answers = tokio::join!(holder.namespace(&name), holder.pattern_of(&name), holder.pool_leases(&name));
     assert_matches!(answers, (Err(_), Err(_), Err(_)));
@@ -184,7 +184,7 @@ async fn a_follower_never_says_that_a_namespace_a_pattern_or_a_pool_does_not_exi
 #[tokio::test]
 async fn a_leader_that_was_just_cut_off_denies_no_name_and_gives_no_current_namespace() {
     let (cluster, leader) = start().await;
-    let holder = cluster.holder_through(leader);
+    let holder = cluster.holder_confined_to(leader);
     assert!(holder.current_namespace(&links()).await.unwrap().is_some());
     cluster.silence_node(leader);
     let name = "orders".parse().unwrap();
@@ -227,7 +227,7 @@ async fn the_export_of_the_last_member_pauses_the_pattern_of_a_tenant_that_may_b
     assert_matches!(reply, Reply::Namespace { .. });
     cluster.silence_node(follower);
 
-    let holder = cluster.holder_through(follower);
+    let holder = cluster.holder_confined_to(follower);
     let name = name(attempt);
     let (status, report, export) = tokio::join!(holder.status(), holder.namespace(&name), holder.export());
     assert!(status.unwrap().namespaces.iter().all(|namespace| namespace.name != name));

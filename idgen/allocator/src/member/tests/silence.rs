@@ -23,6 +23,10 @@ pub(super) struct SilenceableDialer {
     pub(super) silence: Silence,
 }
 
+/// Opens connections only to this address, and refuses all others.
+#[derive(Debug)]
+pub(super) struct ConfinedDialer(pub(super) String);
+
 struct SilenceableStream {
     stream: Connection,
     ends: [String; 2],
@@ -54,6 +58,16 @@ impl Dial for SilenceableDialer {
         }
         let stream = TcpDialer.dial(address).await?;
         Ok(Box::new(SilenceableStream { stream, ends, silence }))
+    }
+}
+
+#[async_trait]
+impl Dial for ConfinedDialer {
+    async fn dial(&self, address: &str) -> io::Result<Connection> {
+        if address != self.0 {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        TcpDialer.dial(address).await
     }
 }
 
