@@ -73,7 +73,8 @@ pub(super) fn create(definition: &Definition, is_new: bool, random: &mut Rng) ->
         Kind::Normal => "",
         Kind::Ordered => " --ordered",
         Kind::Compact => " --compact",
-        Kind::Periodic if random.bool() => " --kind periodic --period year --digits 7",
+        // The name decides, so that a namespace that is created again keeps the form of its IDs.
+        Kind::Periodic if name.ends_with(['0', '2', '4', '6', '8']) => " --kind periodic --period year --digits 7",
         Kind::Periodic => " --kind periodic --period day --digits 7 --time-zone Asia/Tokyo",
         // A restore pauses the short IDs, and skips the long ones.
         Kind::Scrambled if random.bool() => " --kind scrambled --digits 8",

@@ -20,6 +20,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::time::{Instant, timeout};
 
+use self::losses::Loss;
 use super::callers::{Callers, Server, Target};
 use super::catalog::{Definition, Kind, LINKS, SERVICE_POOL, SNOWFLAKE};
 use super::commands;
@@ -43,6 +44,8 @@ pub(super) struct Operator {
     schedule: Rng,
     random: Rng,
     step: u32,
+    /// Each kind of loss happens before any is repeated. By chance alone, most schedules would miss some.
+    next_losses: Vec<Loss>,
     catalog: Vec<Definition>,
     /// How many namespaces and patterns were ever defined.
     defined: usize,
@@ -69,6 +72,7 @@ impl Operator {
             schedule,
             random,
             step: 0,
+            next_losses: Vec::new(),
             catalog: Vec::new(),
             defined: 0,
             paused: None,
@@ -105,9 +109,9 @@ impl Operator {
             let has_members = self.layout() != Layout::Dev;
             self.history.note(format!("step {step}"));
             match self.random.u8(..10) {
-                0..=2 => self.lose_data().await?,
-                3 | 4 if has_members => self.change_members().await?,
-                5..=7 => self.cause_fault().await?,
+                0..=3 => self.lose_data().await?,
+                4 | 5 if has_members => self.change_members().await?,
+                6..=8 => self.cause_fault().await?,
                 _ => self.make_changes().await,
             }
             self.wait_until_healthy().await?;

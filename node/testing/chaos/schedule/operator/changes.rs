@@ -3,10 +3,14 @@
 
 use super::Operator;
 use super::repairs::{Namespace, Pattern};
+use crate::schedule::callers::Target;
 use crate::schedule::catalog::{Definition, Kind, SENTINEL};
 use crate::schedule::commands;
 use crate::schedule::history::Event;
 use crate::schedule::machines::Layout;
+
+/// More IDs than a node has in reserve.
+const BATCH: u64 = 3_000;
 
 impl Operator {
     /// Makes a few random changes.
@@ -102,9 +106,15 @@ impl Operator {
 
     /// Retires a namespace while it is in use, and reinstates it before or after the nodes have noticed.
     async fn retire_for_a_moment(&mut self) -> anyhow::Result<()> {
-        let name = self.choose_definition().namespaces().remove(0);
+        let definition = self.choose_definition();
+        let name = definition.namespaces().remove(0);
         self.idle(500).await;
         self.run(&commands::retire(&name)).await?;
+        // A batch job empties the nodes' reserves, so that they ask for a block before they have heard of the change.
+        let target = Target { name: name.clone(), is_ordered: definition.kind.is_ordered() };
+        for server in self.machines.servers() {
+            self.callers.draw(&server, &target, BATCH, &mut self.random).await;
+        }
         self.idle(1_500).await;
         self.run(&commands::reinstate(&name)).await.map(drop)
     }

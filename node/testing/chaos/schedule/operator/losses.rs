@@ -24,7 +24,7 @@ const MANY_IDS: u64 = 20_000;
 
 /// How Stint learns of a rollback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Discovery {
+pub(super) enum Discovery {
     Declared,
     /// A shortener or `stint dev` is started with `--repair-ids`.
     DeclaredAtStart,
@@ -35,20 +35,48 @@ enum Discovery {
     LateMembers,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Loss {
+    /// The operator declares a loss, although there was none.
+    FalseAlarm,
+    Restore,
+    Import,
+    Rollback(Discovery),
+}
+
 impl Operator {
     pub(super) async fn lose_data(&mut self) -> anyhow::Result<()> {
-        let has_members = self.layout() != Layout::Dev;
-        match self.random.u8(..12) {
-            0 => self.declare_without_loss().await?,
-            1 | 2 => self.restore().await?,
-            3 if has_members => self.import_into_new_group().await?,
-            4 => self.roll_back(Discovery::Declared).await?,
-            5 if self.machines.setup.has_database() => self.roll_back(Discovery::DeclaredAtStart).await?,
-            6 | 7 => self.roll_back(Discovery::WitnessWithNewKey).await?,
-            8 | 9 if has_members => self.roll_back(Discovery::LateMembers).await?,
-            _ => self.roll_back(Discovery::Witnesses).await?,
+        if self.next_losses.is_empty() {
+            self.next_losses = self.possible_losses();
+            self.random.shuffle(&mut self.next_losses);
+        }
+        match self.next_losses.remove(0) {
+            Loss::FalseAlarm => self.declare_without_loss().await?,
+            Loss::Restore => self.restore().await?,
+            Loss::Import => self.import_into_new_group().await?,
+            Loss::Rollback(discovery) => self.roll_back(discovery).await?,
         }
         self.repair().await
+    }
+
+    fn possible_losses(&self) -> Vec<Loss> {
+        let mut losses = vec![
+            Loss::FalseAlarm,
+            Loss::Restore,
+            Loss::Rollback(Discovery::Declared),
+            Loss::Rollback(Discovery::WitnessWithNewKey),
+            // Twice, because this depends most on timing.
+            Loss::Rollback(Discovery::Witnesses),
+            Loss::Rollback(Discovery::Witnesses),
+        ];
+        if self.layout() != Layout::Dev {
+            losses.push(Loss::Import);
+            losses.push(Loss::Rollback(Discovery::LateMembers));
+        }
+        if self.machines.setup.has_database() {
+            losses.push(Loss::Rollback(Discovery::DeclaredAtStart));
+        }
+        losses
     }
 
     async fn declare_without_loss(&mut self) -> anyhow::Result<()> {
