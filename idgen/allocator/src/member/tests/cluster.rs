@@ -17,7 +17,7 @@ use super::super::super::group::{Group, GroupOptions, Storage};
 use super::super::super::remote::{RemoteAllocator, RemoteOptions};
 use super::super::super::rpc::ClusterSecret;
 use super::super::super::server::RpcServer;
-use super::super::super::transport::{Connections, TcpDialer};
+use super::super::super::transport::{Connections, Dial, TcpDialer};
 use super::super::{AllocatorMember, MemberOptions};
 use super::silence::{ConfinedDialer, Silence, SilenceableDialer};
 use crate::ports::clock::SystemClock;
@@ -203,36 +203,36 @@ impl TestCluster {
 
     /// A client that knows the address of only one node.
     pub(super) fn holder_through(&self, node_id: u64) -> RemoteAllocator {
-        self.holder_of(vec![self.address(node_id)], Some(SECRET), None)
+        self.holder_of(vec![self.address(node_id)], Some(SECRET), None, TcpDialer)
     }
 
     /// A client that reaches only one node, even after that node has named the others.
     pub(super) fn holder_confined_to(&self, node_id: u64) -> RemoteAllocator {
         let address = self.address(node_id);
-        let dialer = ConfinedDialer(address.clone());
-        let secret = Some(ClusterSecret::of(SECRET));
-        let options =
-            RemoteOptions { addresses: vec![address], secret, cluster_id: None, patience: Duration::from_secs(5) };
-        RemoteAllocator::new(options, &(Arc::new(dialer) as _), &self.holders)
+        self.holder_of(vec![address.clone()], Some(SECRET), None, ConfinedDialer(address))
     }
 
     /// A client whose connections to one node stay silent.
     pub(super) fn holder_cut_off_from(&self, node_id: u64) -> RemoteAllocator {
         let dialer = SilenceableDialer { own: String::new(), silence: Silence::default() };
         dialer.silence.add(&self.address(node_id));
-        let (addresses, secret) = (self.addresses.values().cloned().collect(), Some(ClusterSecret::of(SECRET)));
-        let options = RemoteOptions { addresses, secret, cluster_id: None, patience: Duration::from_secs(5) };
-        RemoteAllocator::new(options, &(Arc::new(dialer) as _), &self.holders)
+        self.holder_of(self.addresses.values().cloned().collect(), Some(SECRET), None, dialer)
     }
 
     pub(super) fn holder_with(&self, secret: Option<&str>, cluster_id: Option<String>) -> RemoteAllocator {
-        self.holder_of(self.addresses.values().cloned().collect(), secret, cluster_id)
+        self.holder_of(self.addresses.values().cloned().collect(), secret, cluster_id, TcpDialer)
     }
 
-    fn holder_of(&self, addresses: Vec<String>, secret: Option<&str>, cluster_id: Option<String>) -> RemoteAllocator {
+    fn holder_of(
+        &self,
+        addresses: Vec<String>,
+        secret: Option<&str>,
+        cluster_id: Option<String>,
+        dialer: impl Dial + 'static,
+    ) -> RemoteAllocator {
         let secret = secret.map(ClusterSecret::of);
         let options = RemoteOptions { addresses, secret, cluster_id, patience: Duration::from_secs(5) };
-        RemoteAllocator::new(options, &(Arc::new(TcpDialer) as _), &self.holders)
+        RemoteAllocator::new(options, &(Arc::new(dialer) as _), &self.holders)
     }
 
     fn path(&self, node_id: u64) -> PathBuf {
