@@ -36,7 +36,9 @@ async fn reveals_a_rollback(language: &str, count: usize, with_clocks: bool) {
     }
     machines.roll_back(with_clocks).await;
 
-    for client in &mut clients {
+    // The client with the later token asks first. If the clocks went back too, it could otherwise prove a longer loss
+    // than the first recovery has covered, and rightly cause a second one.
+    for client in clients.iter_mut().rev() {
         // The first request is for a namespace that has no token of its own.
         assert!(next(client, "plain").await > 1_000_000, "{case}");
         assert!(next(client, "ordered").await > 1_000_000, "{case}");
