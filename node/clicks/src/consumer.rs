@@ -17,6 +17,7 @@ use stint_model::links::ports::click_queue::ClickChunk;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::values::timestamp::UnixMs;
+use stint_redis::server::PAUSE_AFTER_REFUSAL;
 use stint_tasks::batch::batch_size::BatchSize;
 use stint_telemetry::metrics::ClickMetrics;
 use stint_telemetry::trouble::Outage;
@@ -144,17 +145,24 @@ impl Consumer {
             if has_more {
                 continue;
             }
-            let pause = if outcome.is_ok() { self.options.poll_every } else { RETRY_AFTER };
-            stop.run_until_cancelled(self.rest(pause, &mut is_standing_by)).await;
+            stop.run_until_cancelled(self.rest(outcome.is_err(), &mut is_standing_by)).await;
             caught_up_at = Instant::now();
         }
     }
 
-    /// Waits for `pause`. If this node holds no entries, it then waits until the stream may have some.
-    async fn rest(&self, pause: Duration, is_standing_by: &mut watch::Receiver<bool>) {
-        sleep(pause).await;
-        if self.open.is_empty() && self.packed.is_empty() {
-            drop(timeout(STANDBY_PAUSE, is_standing_by.wait_for(|is_standing_by| !is_standing_by)).await);
+    /// Pauses after a batch. If this node holds no entries, it then waits until the stream may have some.
+    ///
+    /// A failed batch is repeated even if the stream stays empty. Otherwise, the doctor and the log would still report
+    /// the failure after Redis has recovered.
+    async fn rest(&self, has_failed: bool, is_standing_by: &mut watch::Receiver<bool>) {
+        sleep(if has_failed { RETRY_AFTER } else { self.options.poll_every }).await;
+        if !self.open.is_empty() || !self.packed.is_empty() {
+            return;
+        }
+        drop(timeout(STANDBY_PAUSE, is_standing_by.wait_for(|is_standing_by| !is_standing_by)).await);
+        if has_failed {
+            drop(timeout(PAUSE_AFTER_REFUSAL, self.stream.woken()).await);
+        } else {
             self.stream.woken().await;
         }
     }

@@ -135,6 +135,8 @@ async fn a_redis_cluster_that_is_down_and_a_former_primary_get_the_right_advice(
     redis.ask(&["CLUSTER", "DELSLOTS", "0"]);
     finds(&node.client(), &["redis-down"]).await;
     assert_eq!(fleet.doctor(&[], &settings).await["findings"][0]["kind"], "redis-down");
+    // From two seconds on, the doctor also counts the failures of background tasks, which must end with the outage.
+    stint_testbed::let_pass(Duration::from_secs(3)).await;
     redis.ask(&["CLUSTER", "ADDSLOTS", "0"]);
     finds(&node.client(), &["All is well."]).await;
     fleet.primary.crash();
