@@ -60,6 +60,8 @@ pub(super) enum Admitted {
     NoWitness,
     /// Those, and [`WITNESS_WITH_SERVICE_KEY`].
     OneWitness,
+    /// The [`WITNESSES`], for the sentinel alone. No other request then tells a new node how far the leader has come.
+    OnlyWitnesses,
     Nobody,
 }
 
@@ -189,6 +191,7 @@ impl Callers {
             let sentinel = usable.iter().find(|target| target.name == SENTINEL);
             // The first namespace is the one that the operator works on.
             let target = match random.u8(..4) {
+                _ if *admitted == Admitted::OnlyWitnesses => sentinel,
                 0 => usable.first(),
                 1 if sentinel.is_some() => sentinel,
                 _ => random.choice(&usable),
@@ -224,6 +227,7 @@ impl Admitted {
             Self::Everybody => true,
             Self::OneWitness => !matches!(needed, Self::Everybody),
             Self::NoWitness => matches!(needed, Self::NoWitness),
+            Self::OnlyWitnesses => !matches!(needed, Self::NoWitness),
             Self::Nobody => false,
         }
     }

@@ -47,7 +47,7 @@ pub(super) struct Setup {
     /// The value of `cluster.ordered_window`.
     window: u64,
     /// The value of `ids.min_block`.
-    min_block: u64,
+    pub(super) min_block: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -198,9 +198,10 @@ impl Machines {
         let index = self.all.len();
         let name = format!("{kind}-{index}");
         let has_snowflakes = match self.setup.layout {
-            Layout::ServingMembers | Layout::SeparateNodes => true,
-            // On a shortener, this also replaces the source of link keys. So only the second one has it.
-            Layout::Shorteners => index > self.setup.members,
+            Layout::ServingMembers => true,
+            // A node with Snowflake IDs calls the leader as soon as it starts, and on a shortener they replace the link
+            // keys. So only the second node has them.
+            Layout::SeparateNodes | Layout::Shorteners => index == self.setup.members + 1,
             Layout::Dev => false,
         };
         self.all.push(Machine { disk: self.dir.join(&name), name, role, ports, has_snowflakes, process: None });

@@ -3,14 +3,14 @@
 
 use super::Operator;
 use super::repairs::{Namespace, Pattern};
-use crate::schedule::callers::Target;
+use crate::schedule::callers::{Admitted, Target};
 use crate::schedule::catalog::{Definition, Kind, SENTINEL};
 use crate::schedule::commands;
 use crate::schedule::history::Event;
 use crate::schedule::machines::Layout;
 
-/// More IDs than a node has in reserve.
-const BATCH: u64 = 3_000;
+/// How many requests of a batch job use up one block.
+const STEPS_PER_BLOCK: u64 = 8;
 
 impl Operator {
     /// Makes a few random changes.
@@ -109,14 +109,33 @@ impl Operator {
         let definition = self.choose_definition();
         let name = definition.namespaces().remove(0);
         self.idle(500).await;
-        self.run(&commands::retire(&name)).await?;
-        // A batch job empties the nodes' reserves, so that they ask for a block before they have heard of the change.
-        let target = Target { name: name.clone(), is_ordered: definition.kind.is_ordered() };
-        for server in self.machines.servers() {
-            self.callers.draw(&server, &target, BATCH, &mut self.random).await;
+        if definition.kind.is_ordered() || self.random.u8(..3) == 0 {
+            self.run(&commands::retire(&name)).await?;
+        } else {
+            // Each answer of the leader tells a node of the change. At a quiet time, that takes up to a second.
+            self.callers.admit(Admitted::Nobody).await;
+            let retired = self.run(&commands::retire(&name)).await;
+            self.drain_reserves(&definition, &name).await;
+            self.callers.admit(Admitted::Everybody).await;
+            retired?;
         }
         self.idle(1_500).await;
         self.run(&commands::reinstate(&name)).await.map(drop)
+    }
+
+    /// Takes the nodes' reserved IDs in small steps, so that each node asks for its next block in advance.
+    async fn drain_reserves(&mut self, definition: &Definition, name: &str) {
+        let target = Target { name: name.to_owned(), is_ordered: false };
+        let block = definition.max_block.unwrap_or(self.machines.setup.min_block);
+        let mut servers = self.machines.servers();
+        for _ in 0..STEPS_PER_BLOCK * 3 {
+            for server in std::mem::take(&mut servers) {
+                if self.callers.draw(&server, &target, block.div_ceil(STEPS_PER_BLOCK), &mut self.random).await {
+                    servers.push(server);
+                }
+            }
+            self.idle(60).await;
+        }
     }
 
     async fn transfer_or_export(&mut self) -> anyhow::Result<()> {

@@ -162,7 +162,7 @@ impl Operator {
         }
 
         let admitted = match discovery {
-            Discovery::Witnesses => Admitted::Everybody,
+            Discovery::Witnesses => self.pick(&[Admitted::Everybody, Admitted::OnlyWitnesses]),
             Discovery::WitnessWithNewKey => Admitted::OneWitness,
             Discovery::LateMembers => Admitted::NoWitness,
             Discovery::Declared | Discovery::DeclaredAtStart => {
@@ -228,7 +228,7 @@ impl Operator {
     /// Kills these machines, and all separate nodes or some of them.
     async fn cut_power(&mut self, mut victims: Vec<usize>, with_all_nodes: bool) -> anyhow::Result<()> {
         let mut nodes = self.machines.separate_nodes();
-        if !with_all_nodes && self.random.bool() {
+        if !with_all_nodes {
             nodes.retain(|_| self.random.bool());
         }
         victims.extend(nodes);
