@@ -166,7 +166,7 @@ chaos: tools-interop
 	cargo build --bin stint --example chaos
 	$(CHAOS) $(ARGS)
 
-## The same with each fault once, and one short schedule. Takes about 5 minutes.
+## The same with each fault once, and one short schedule. Takes about 3 minutes.
 chaos-short: tools-interop
 	cargo build --bin stint --example chaos
 	$(CHAOS) --short

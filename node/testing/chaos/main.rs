@@ -33,7 +33,7 @@ use schedule::Schedule;
 use stint_tasks::lifecycle::Signals;
 use world::World;
 
-/// The schedule of `--short`. It has members that serve IDs, and two rollbacks.
+/// The schedule of `--short`. It has members that serve IDs, and two losses, one of them a rollback.
 const SHORT_SCHEDULE: Schedule = Schedule { seed: 5, steps: 6, is_only_for_safety: true };
 /// The exit code of an interrupted run.
 const INTERRUPTED: u8 = 130;
