@@ -60,8 +60,6 @@ pub(super) enum Admitted {
     NoWitness,
     /// Those, and [`WITNESS_WITH_SERVICE_KEY`].
     OneWitness,
-    /// The [`WITNESSES`], for the sentinel alone. No other request then tells a new node how far the leader has come.
-    OnlyWitnesses,
     Nobody,
 }
 
@@ -72,6 +70,15 @@ pub(super) struct Instructions {
     pub(super) service_key: String,
     /// When this rises, the services drop their reserved IDs and their leases, as at a restart.
     pub(super) restarts: u32,
+    /// The only server that the services use, as if a load balancer had taken the others out.
+    pub(super) only_server: Option<Server>,
+}
+
+/// A service that sends tokens, and calls only when the operator says so.
+#[derive(Debug)]
+pub(super) struct RareWitness {
+    server: Server,
+    caller: HttpCaller,
 }
 
 /// What a caller needs for one call.
@@ -115,6 +122,21 @@ impl Server {
         let url = format!("http://{http}");
         let admin = Client::new(format!("http://{admin}"), None);
         Self { name: name.to_owned(), http: Client::new(&url, None), url, admin, has_snowflakes, resp_address }
+    }
+}
+
+impl RareWitness {
+    pub(super) const fn at(server: Server) -> Self {
+        Self { server, caller: HttpCaller::with_tokens(Key::Admin) }
+    }
+
+    /// Requests one ID of the sentinel. Returns whether it got it.
+    pub(super) async fn call(&mut self, callers: &Callers, random: &mut Rng) -> bool {
+        let target = Target { name: SENTINEL.to_owned(), is_ordered: true };
+        let instructions = callers.instructions.lock().clone();
+        let request = Request { server: &self.server, target: &target, count: 1, instructions: &instructions };
+        let name = format!("rare-witness-of-{}", self.server.name);
+        callers.record(&name, &mut self.caller, request, random).await.unwrap_or(false)
     }
 }
 
@@ -191,13 +213,13 @@ impl Callers {
             let sentinel = usable.iter().find(|target| target.name == SENTINEL);
             // The first namespace is the one that the operator works on.
             let target = match random.u8(..4) {
-                _ if *admitted == Admitted::OnlyWitnesses => sentinel,
                 0 => usable.first(),
                 1 if sentinel.is_some() => sentinel,
                 _ => random.choice(&usable),
             };
             let Some(target) = target else { continue };
-            let server = &self.servers[random.usize(..self.servers.len())];
+            let any_server = &self.servers[random.usize(..self.servers.len())];
+            let server = instructions.only_server.as_ref().unwrap_or(any_server);
             let count = if random.bool() { 1 } else { random.u64(2..20) };
             let request = Request { server, target, count, instructions: &instructions };
             self.record(name, &mut *caller, request, &mut random).await?;
@@ -227,7 +249,6 @@ impl Admitted {
             Self::Everybody => true,
             Self::OneWitness => !matches!(needed, Self::Everybody),
             Self::NoWitness => matches!(needed, Self::NoWitness),
-            Self::OnlyWitnesses => !matches!(needed, Self::NoWitness),
             Self::Nobody => false,
         }
     }

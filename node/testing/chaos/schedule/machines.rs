@@ -43,7 +43,7 @@ pub(super) struct Setup {
     pub(super) layout: Layout,
     members: usize,
     /// What each round trip to a member takes in addition.
-    delay: Duration,
+    pub(super) delay: Duration,
     /// The value of `cluster.ordered_window`.
     window: u64,
     /// The value of `ids.min_block`.

@@ -5,14 +5,15 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use jiff::Timestamp;
 
 use super::Operator;
 use crate::pace::wait;
-use crate::schedule::callers::{Admitted, Target, WITNESS_WITH_SERVICE_KEY, WITNESSES};
+use crate::schedule::callers::{Admitted, RareWitness, Target, WITNESS_WITH_SERVICE_KEY, WITNESSES};
 use crate::schedule::catalog::{Kind, LINKS, SENTINEL};
 use crate::schedule::commands;
-use crate::schedule::history::{Answer, Event};
+use crate::schedule::history::{Answer, Event, Proof};
 use crate::schedule::machines::Layout;
 
 /// The time within which every node with a leader hears of a recovery.
@@ -29,6 +30,8 @@ pub(super) enum Discovery {
     /// A shortener or `stint dev` is started with `--repair-ids`.
     DeclaredAtStart,
     Witnesses,
+    /// One node has all the traffic. The others get their first request during the recovery, from a witness.
+    WitnessesAtIdleNodes,
     /// The only witness has an API key that is newer than the snapshots.
     WitnessWithNewKey,
     /// The only witnesses are members with later data, which start after the others have gone on.
@@ -72,6 +75,10 @@ impl Operator {
         if self.layout() != Layout::Dev {
             losses.push(Loss::Import);
             losses.push(Loss::Rollback(Discovery::LateMembers));
+        }
+        if self.layout() == Layout::SeparateNodes {
+            // Several times, because a request must arrive within one commit.
+            losses.extend([Loss::Rollback(Discovery::WitnessesAtIdleNodes); 3]);
         }
         if self.machines.setup.has_database() {
             losses.push(Loss::Rollback(Discovery::DeclaredAtStart));
@@ -152,6 +159,8 @@ impl Operator {
         }
         self.do_what_will_be_lost().await?;
         self.wait_for_witnesses().await?;
+        let has_idle_nodes = discovery == Discovery::WitnessesAtIdleNodes;
+        let rare_witnesses = if has_idle_nodes { self.leave_nodes_idle().await? } else { Vec::new() };
         let mut rolled_back = early.clone();
         if has_late_members {
             wait(COMMITS_STORED_WITHIN).await;
@@ -162,8 +171,8 @@ impl Operator {
         }
 
         let admitted = match discovery {
-            Discovery::Witnesses => self.pick(&[Admitted::Everybody, Admitted::OnlyWitnesses]),
-            Discovery::WitnessWithNewKey => Admitted::OneWitness,
+            Discovery::Witnesses => Admitted::Everybody,
+            Discovery::WitnessWithNewKey | Discovery::WitnessesAtIdleNodes => Admitted::OneWitness,
             Discovery::LateMembers => Admitted::NoWitness,
             Discovery::Declared | Discovery::DeclaredAtStart => {
                 self.pick(&[Admitted::Everybody, Admitted::NoWitness, Admitted::Nobody])
@@ -172,18 +181,24 @@ impl Operator {
         self.callers.admit(admitted).await;
         // A node that keeps running is a witness too.
         let is_one_witness_alone = matches!(discovery, Discovery::WitnessWithNewKey | Discovery::LateMembers);
-        self.cut_power(self.machines.with_data(), is_one_witness_alone).await?;
+        self.cut_power(self.machines.with_data(), is_one_witness_alone || has_idle_nodes).await?;
         self.history.record(Event::RolledBack);
         for index in rolled_back {
             self.machines.roll_back(index).await?;
         }
-        self.start_after_rollback(&early, discovery).await?;
+        self.start_after_rollback(&early).await?;
+        if has_idle_nodes {
+            self.call_idle_nodes(rare_witnesses).await?;
+        }
+        self.wait_until_servers_hear_leader().await?;
 
         match discovery {
             Discovery::Declared => self.declare(oldest_snapshot).await?,
-            Discovery::DeclaredAtStart => self.wait_for_pause().await?,
+            Discovery::DeclaredAtStart => self.declare_at_start().await?,
             Discovery::Witnesses => self.wait_for_answer_to(&WITNESSES).await?,
-            Discovery::WitnessWithNewKey => self.wait_for_answer_to(&[WITNESS_WITH_SERVICE_KEY]).await?,
+            Discovery::WitnessWithNewKey | Discovery::WitnessesAtIdleNodes => {
+                self.wait_for_answer_to(&[WITNESS_WITH_SERVICE_KEY]).await?;
+            }
             Discovery::LateMembers => self.start_late_members(&late).await?,
         }
         self.let_nodes_hear().await?;
@@ -228,7 +243,7 @@ impl Operator {
     /// Kills these machines, and all separate nodes or some of them.
     async fn cut_power(&mut self, mut victims: Vec<usize>, with_all_nodes: bool) -> anyhow::Result<()> {
         let mut nodes = self.machines.separate_nodes();
-        if !with_all_nodes {
+        if !with_all_nodes && self.random.bool() {
             nodes.retain(|_| self.random.bool());
         }
         victims.extend(nodes);
@@ -236,7 +251,7 @@ impl Operator {
     }
 
     /// Starts the nodes, and then the `early` members. So requests are waiting when the first leader appears.
-    async fn start_after_rollback(&mut self, early: &[usize], discovery: Discovery) -> anyhow::Result<()> {
+    async fn start_after_rollback(&mut self, early: &[usize]) -> anyhow::Result<()> {
         for index in self.machines.separate_nodes() {
             self.machines.start(index)?;
         }
@@ -244,14 +259,46 @@ impl Operator {
         for &index in early {
             self.machines.start(index)?;
         }
-        self.wait_until_servers_hear_leader().await?;
-        if discovery == Discovery::DeclaredAtStart {
-            let index = self.machines.serving()[0];
-            self.machines.stop(index).await?;
-            let command = commands::with_repair(&self.machines.start_command(index));
-            self.machines.start_with(index, &command)?;
-            self.wait_until_servers_hear_leader().await?;
+        Ok(())
+    }
+
+    /// Sends all callers to one node, and returns a witness for each other node.
+    async fn leave_nodes_idle(&mut self) -> anyhow::Result<Vec<RareWitness>> {
+        let mut witnesses = Vec::new();
+        for server in self.machines.servers() {
+            // This node is never idle, because it renews its worker lease.
+            if server.has_snowflakes {
+                self.callers.instruct(|instructions| instructions.only_server = Some(server));
+                continue;
+            }
+            let mut witness = RareWitness::at(server);
+            let has_token = async |this: &mut Self| witness.call(&this.callers, &mut this.random).await;
+            self.until("a rare witness has a token", has_token).await?;
+            witnesses.push(witness);
         }
+        Ok(witnesses)
+    }
+
+    /// Lets the witnesses call just after the busy node's first answer, with which the recovery begins.
+    async fn call_idle_nodes(&mut self, witnesses: Vec<RareWitness>) -> anyhow::Result<()> {
+        let since = self.history.now();
+        self.until("the busy node answers", async |this| {
+            this.history
+                .has_call(since, |call| call.proof != Proof::FromReserve && !matches!(call.answer, Answer::Failed(_)))
+        })
+        .await?;
+        let mut calls = Vec::new();
+        for mut witness in witnesses {
+            let callers = self.callers.clone();
+            let mut random = self.random.fork();
+            let pause = self.machines.setup.delay.mul_f64(random.f64() * 4.0);
+            calls.push(async move {
+                wait(pause).await;
+                witness.call(&callers, &mut random).await;
+            });
+        }
+        join_all(calls).await;
+        self.callers.instruct(|instructions| instructions.only_server = None);
         Ok(())
     }
 
@@ -260,7 +307,12 @@ impl Operator {
         self.insist(&commands::recover(since)).await.map(drop)
     }
 
-    async fn wait_for_pause(&mut self) -> anyhow::Result<()> {
+    async fn declare_at_start(&mut self) -> anyhow::Result<()> {
+        let index = self.machines.serving()[0];
+        self.machines.stop(index).await?;
+        let command = commands::with_repair(&self.machines.start_command(index));
+        self.machines.start_with(index, &command)?;
+        self.wait_until_servers_hear_leader().await?;
         self.until("the group has recovered", async |this| {
             let namespaces = this.namespaces().await.unwrap_or_default();
             namespaces.iter().any(|namespace| namespace.name == SENTINEL && namespace.paused)
