@@ -78,10 +78,10 @@ def ids(network: Network) -> None:
     restore(network, backup, service)
 
     service = roll_back(network, backup, service)
-    change_ip_addresses(network, service)
     # The member on id-3 then has another number than its host.
     network.replace("id-3")
     guide.follow("Replace a member")
+    change_ip_addresses(network, service)
     move(network, guide, service)
     lose_all_volumes(network, MOVED_MEMBERS)
     guide.expect_all_used()
