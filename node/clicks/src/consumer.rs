@@ -161,6 +161,7 @@ impl Consumer {
         }
         drop(timeout(STANDBY_PAUSE, is_standing_by.wait_for(|is_standing_by| !is_standing_by)).await);
         if has_failed {
+            // Redis may have refused the command, so the node repeats it no sooner than other refused commands.
             drop(timeout(PAUSE_AFTER_REFUSAL, self.stream.woken()).await);
         } else {
             self.stream.woken().await;
