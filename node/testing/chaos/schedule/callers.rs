@@ -70,7 +70,8 @@ pub(super) struct Instructions {
     pub(super) service_key: String,
     /// When this rises, the services drop their reserved IDs and their leases, as at a restart.
     pub(super) restarts: u32,
-    /// The only server that the services use, as if a load balancer had taken the others out.
+    /// The only server that the services use, as if a load balancer had taken the others out. The Python clients have
+    /// their own list of servers, and ignore this.
     pub(super) only_server: Option<Server>,
 }
 
@@ -125,6 +126,12 @@ impl Server {
     }
 }
 
+impl Target {
+    pub(super) fn sentinel() -> Self {
+        Self { name: SENTINEL.to_owned(), is_ordered: true }
+    }
+}
+
 impl RareWitness {
     pub(super) const fn at(server: Server) -> Self {
         Self { server, caller: HttpCaller::with_tokens(Key::Admin) }
@@ -132,7 +139,7 @@ impl RareWitness {
 
     /// Requests one ID of the sentinel. Returns whether it got it.
     pub(super) async fn call(&mut self, callers: &Callers, random: &mut Rng) -> bool {
-        let target = Target { name: SENTINEL.to_owned(), is_ordered: true };
+        let target = Target::sentinel();
         let instructions = callers.instructions.lock().clone();
         let request = Request { server: &self.server, target: &target, count: 1, instructions: &instructions };
         let name = format!("rare-witness-of-{}", self.server.name);

@@ -9,8 +9,10 @@ use crate::schedule::commands;
 use crate::schedule::history::Event;
 use crate::schedule::machines::Layout;
 
-/// How many requests of a batch job use up one block.
+/// How many requests it takes to drain one block of a node's reserve.
 const STEPS_PER_BLOCK: u64 = 8;
+/// The most blocks that are drained from each node.
+const DRAINED_BLOCKS: u64 = 3;
 
 impl Operator {
     /// Makes a few random changes.
@@ -112,7 +114,8 @@ impl Operator {
         if definition.kind.is_ordered() || self.random.u8(..3) == 0 {
             self.run(&commands::retire(&name)).await?;
         } else {
-            // Each answer of the leader tells a node of the change. At a quiet time, that takes up to a second.
+            // A busy node hears of the retirement at once, with the leader's next answer. Without other callers, it
+            // goes on using its reserve for up to a second.
             self.callers.admit(Admitted::Nobody).await;
             let retired = self.run(&commands::retire(&name)).await;
             self.drain_reserves(&definition, &name).await;
@@ -128,7 +131,7 @@ impl Operator {
         let target = Target { name: name.to_owned(), is_ordered: false };
         let block = definition.max_block.unwrap_or(self.machines.setup.min_block);
         let mut servers = self.machines.servers();
-        for _ in 0..STEPS_PER_BLOCK * 3 {
+        for _ in 0..STEPS_PER_BLOCK * DRAINED_BLOCKS {
             for server in std::mem::take(&mut servers) {
                 if self.callers.draw(&server, &target, block.div_ceil(STEPS_PER_BLOCK), &mut self.random).await {
                     servers.push(server);

@@ -77,7 +77,7 @@ impl Operator {
             losses.push(Loss::Rollback(Discovery::LateMembers));
         }
         if self.layout() == Layout::SeparateNodes {
-            // Several times, because a request must arrive within one commit.
+            // Several times, because a witness's request only sometimes shares its log entry with the recovery.
             losses.extend([Loss::Rollback(Discovery::WitnessesAtIdleNodes); 3]);
         }
         if self.machines.setup.has_database() {
@@ -218,8 +218,7 @@ impl Operator {
         }
         let mut targets = self.callers.targets();
         targets.retain(|target| target.name != LINKS);
-        let sentinel = Target { name: SENTINEL.to_owned(), is_ordered: true };
-        for target in [self.pick(&targets), self.pick(&targets), sentinel] {
+        for target in [self.pick(&targets), self.pick(&targets), Target::sentinel()] {
             let server = self.pick_server();
             self.callers.draw(&server, &target, MANY_IDS, &mut self.random).await;
         }
@@ -349,7 +348,7 @@ impl Operator {
         wait(NODES_HEAR_WITHIN).await;
         self.wait_until_servers_hear_leader().await?;
         self.history.record(Event::LossKnown);
-        let sentinel = Target { name: SENTINEL.to_owned(), is_ordered: true };
+        let sentinel = Target::sentinel();
         for server in self.machines.servers() {
             self.callers.draw(&server, &sentinel, 1, &mut self.random).await;
         }
