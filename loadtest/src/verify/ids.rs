@@ -15,7 +15,6 @@ use super::id_set::IdSet;
 pub(crate) struct IdRules {
     pub(crate) kind: IdKind,
     pub(crate) ordered: bool,
-    pub(crate) compact: Option<bool>,
     pub(crate) stride: u64,
     pub(crate) remainder: u64,
     /// The pattern that the namespace's name matches, such as `tickets.*`.
@@ -33,14 +32,14 @@ pub(crate) enum IdKind {
 
 impl Default for IdRules {
     fn default() -> Self {
-        Self { kind: IdKind::Counter, ordered: false, compact: None, stride: 1, remainder: 0, pattern: None }
+        Self { kind: IdKind::Counter, ordered: false, stride: 1, remainder: 0, pattern: None }
     }
 }
 
 impl IdRules {
-    /// Whether the namespace answers `"as": "ranges"`.
-    pub(crate) fn has_ranges(&self) -> bool {
-        self.kind != IdKind::Periodic && self.compact != Some(true)
+    /// Whether the namespace answers `"as": "ranges"`. Compact and periodic namespaces are ordered too.
+    pub(crate) const fn has_ranges(&self) -> bool {
+        !self.ordered
     }
 
     /// Whether `INCRBY` can draw more than one ID.

@@ -97,6 +97,24 @@ async fn every_client_says_why_stint_refuses() {
     .await;
 }
 
+#[tokio::test]
+async fn clients_with_default_options_keep_the_order_of_an_ordered_namespace() {
+    let node = TestNode::start().await;
+    let made = node.client().post("/api/v1/namespaces", &json!({ "name": "events", "ordered": true })).await;
+    assert_eq!(made.status, 201, "{made:?}");
+    let mut clients = Vec::new();
+    for language in LANGUAGES {
+        let mut client = TestClient::start(language).await;
+        let open = format!("open http://{} {} events 60 20 20", node.node.address, node.key);
+        assert_eq!(client.ask(&open).await, "ok");
+        clients.push(client);
+    }
+    for id in 1..=15 {
+        let turn = id % LANGUAGES.len();
+        assert_eq!(clients[turn].ask("each events").await, id.to_string(), "{}", LANGUAGES[turn]);
+    }
+}
+
 /// Runs a JavaScript program against a new node, and returns the numbers that it prints.
 async fn run_script(name: &str) -> Vec<u64> {
     let node = TestNode::start().await;

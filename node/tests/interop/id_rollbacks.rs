@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::json;
-
 use crate::id_clients::{LANGUAGES, TestClient};
 use crate::support::in_parallel;
 use crate::support::resp::RespClient;
@@ -22,9 +20,9 @@ async fn reveals_a_rollback(language: &str, count: usize, with_clocks: bool) {
     let mut machines = Machines::start(count).await;
     machines.take_snapshots().await;
     // More IDs than a restart skips.
+    let mut redis = RespClient::signed_in(&machines.trio.resp[0], KEY).await.unwrap();
     for namespace in ["plain", "ordered"] {
-        let wanted = json!({ "namespace": namespace, "count": 1_000_000, "as": "ranges" });
-        assert_eq!(machines.client().post("/api/v1/ids", &wanted).await.status, 200);
+        assert!(redis.number(&format!("INCRBY {namespace} 1000000")).await.is_some(), "{case}");
     }
     let mut clients = [TestClient::start(language).await, TestClient::start(language).await];
     let mut scrambled = Vec::new();

@@ -71,7 +71,7 @@ pub(super) async fn draw(State(state): State<HandlerState>, Json(request): Json<
     let Some(settings) = settings(&mut memory, request["namespace"].as_str().unwrap()) else {
         return problem(StatusCode::NOT_FOUND, "namespace-not-found");
     };
-    if form == "ranges" && (settings["compact"] == true || settings["kind"] == "periodic") {
+    if form == "ranges" && settings["ordered"] == true {
         return problem(StatusCode::CONFLICT, "ids-not-reservable");
     }
     let Some(first) = counters(state.defect, &mut memory, count) else {

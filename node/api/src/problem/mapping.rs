@@ -195,7 +195,7 @@ impl From<IssueError> for Problem {
                 "count",
                 format!(
                     "request 1 to {most} IDs at a time, or {MAX_COUNT_IN_RANGES} as `ranges` (not for Snowflake, \
-                     periodic or scrambled IDs)"
+                     ordered or scrambled IDs)"
                 ),
             ),
             IssueError::NoSnowflakes => Self::field(
@@ -217,7 +217,7 @@ impl From<IssueError> for Problem {
             IssueError::NotReservable => Self::field(
                 ProblemKind::IdsNotReservable,
                 "as",
-                format!("{error} as `ranges`; request each one when you need it, or upgrade your client"),
+                format!("{error} as `ranges`; request them as a list when you need them, or upgrade your client"),
             ),
             IssueError::Foreign(error) => error.into(),
             IssueError::Source(error) => error.into(),

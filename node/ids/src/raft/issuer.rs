@@ -86,7 +86,7 @@ impl Issuer {
                 (Counters::Scrambled(fingerprint), Some(Scrambler::new(key, *digits).ok_or_else(unusable)?))
             }
         };
-        let is_reservable = matches!(counters, Counters::Plain | Counters::Scrambled(_));
+        let is_reservable = !status.ordered;
         let direct = Arc::new(DirectIds::new(name.clone(), counters, context));
         let source = if status.ordered {
             Source::Ordered

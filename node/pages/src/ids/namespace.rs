@@ -145,7 +145,6 @@ async fn render(
     if layout.is_admin {
         blocks.mark_members(&node);
     }
-    let is_ordered = report.as_ref().is_some_and(|report| report.status.ordered);
     let has_counters = report.as_ref().map_or(name.is_links(), hides_counters);
     // The number would reveal the counter. Without a report, any namespace may have one.
     let shows_reserve = layout.is_admin || (report.is_some() && !has_counters);
@@ -164,7 +163,7 @@ async fn render(
         has_patterns: false,
         drawable: Picker::only(name.as_str()),
         known: Picker::only(name.as_str()),
-        snippets: snippets(&api.settings, headers, name, is_ordered),
+        snippets: snippets(&api.settings, headers, name),
         visit,
         time: time(UnixMs::from_clock(now_ms)),
         layout,

@@ -12,12 +12,7 @@ pub(super) struct Snippet {
     pub(super) is_command: bool,
 }
 
-pub(super) fn snippets(
-    settings: &HttpSettings,
-    request: &HeaderMap,
-    name: &NamespaceName,
-    is_ordered: bool,
-) -> Vec<Snippet> {
+pub(super) fn snippets(settings: &HttpSettings, request: &HeaderMap, name: &NamespaceName) -> Vec<Snippet> {
     // Nodes that serve only IDs rarely have a public URL. Its default, a loopback address, is useless from elsewhere.
     let called = if settings.is_local && settings.base_path().is_empty() { called_url(request) } else { None };
     let url =
@@ -27,7 +22,7 @@ pub(super) fn snippets(
     let redis = settings.resp.and_then(|port| redis_cli(port, &url, name));
     let commands = [("curl", curl)].into_iter().chain(redis.map(|line| ("redis-cli", line)));
     let snippet = |is_command| move |(title, code)| Snippet { title, code, is_command };
-    commands.map(snippet(true)).chain(clients(&url, name, is_ordered).map(snippet(false))).collect()
+    commands.map(snippet(true)).chain(clients(&url, name).map(snippet(false))).collect()
 }
 
 /// The address that the browser has used. `None` if it has a character that a shell or a compiler could interpret.
@@ -48,24 +43,20 @@ fn redis_cli(RespPort { address, has_tls }: RespPort, url: &str, name: &Namespac
     Some(format!("REDISCLI_AUTH=\"$STINT_KEY\" redis-cli -h {host} -p {port}{tls} INCR {name}"))
 }
 
-/// Reserved IDs would come out of order, so the clients of an ordered namespace request each ID on demand.
-fn clients(url: &str, name: &NamespaceName, is_ordered: bool) -> [(&'static str, String); 5] {
-    let choose = |on_demand, reserving| if is_ordered { on_demand } else { reserving };
+fn clients(url: &str, name: &NamespaceName) -> [(&'static str, String); 5] {
     [
         (
             "Python",
             format!(
                 "import os\nfrom stint_ids import Ids\n\n\
-                 ids = Ids([\"{url}\"], os.environ[\"STINT_KEY\"], \"{name}\"{})\nprint(ids.next())",
-                choose(", on_demand=True", "")
+                 ids = Ids([\"{url}\"], os.environ[\"STINT_KEY\"], \"{name}\")\nprint(ids.next())"
             ),
         ),
         (
             "Java",
             format!(
-                "var ids = new stint.Ids(java.util.List.of(\"{url}\"), System.getenv(\"STINT_KEY\"), \"{name}\"{});\n\
-                 long id = ids.next();",
-                choose(", true", "")
+                "var ids = new stint.Ids(java.util.List.of(\"{url}\"), System.getenv(\"STINT_KEY\"), \"{name}\");\n\
+                 long id = ids.next();"
             ),
         ),
         (
@@ -73,26 +64,22 @@ fn clients(url: &str, name: &NamespaceName, is_ordered: bool) -> [(&'static str,
             format!(
                 "servers := []string{{\"{url}\"}}\n\
                  config := stint.Config{{Servers: servers, Key: os.Getenv(\"STINT_KEY\"), Namespace: \"{name}\"}}\n\
-                 {}\nid, err := ids.Next(ctx)",
-                choose("ids, err := stint.NewOnDemand(config, \"\")", "ids := stint.New(config)")
+                 ids := stint.New(config)\nid, err := ids.Next(ctx)"
             ),
         ),
         (
             "JavaScript",
             format!(
                 "import {{ Ids }} from 'stint-ids';\n\n\
-                 const ids = new Ids(['{url}'], process.env.STINT_KEY, '{name}', {{ bigint: true{} }});\n\
-                 const id = await ids.next();",
-                choose(", onDemand: true", "")
+                 const ids = new Ids(['{url}'], process.env.STINT_KEY, '{name}', {{ bigint: true }});\n\
+                 const id = await ids.next();"
             ),
         ),
         (
             "Rust",
             format!(
-                "let ids = stint_ids::Ids::{}([\"{url}\"], std::env::var(\"STINT_KEY\")?, \"{name}\"){}?;\n\
-                 let id = ids.next()?;",
-                choose("builder", "new"),
-                choose("\n    .on_demand(true)\n    .build()", "")
+                "let ids = stint_ids::Ids::new([\"{url}\"], std::env::var(\"STINT_KEY\")?, \"{name}\")?;\n\
+                 let id = ids.next()?;"
             ),
         ),
     ]

@@ -62,7 +62,7 @@ impl Visit {
             ProblemKind::Internal => return Err(problem),
             ProblemKind::QuotaReached => "Its limit is reached. An admin can raise it.".to_owned(),
             ProblemKind::IdsNotReservable => {
-                "Numbers with a date, and compact ones, aren’t available as ranges.".to_owned()
+                "IDs that always rise aren’t available as ranges. Choose another format.".to_owned()
             }
             ProblemKind::NamespaceNotFound => "There is no such namespace.".to_owned(),
             _ => sentence(problem.detail()),

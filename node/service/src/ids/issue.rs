@@ -33,8 +33,9 @@ pub enum IssueError {
     /// Consecutive IDs were requested from a namespace that has none.
     #[error("the namespace has no consecutive IDs")]
     NotConsecutive(GapCause),
-    /// Ranges of a periodic or compact namespace were requested. Reserved IDs would outlive their period, or be gaps.
-    #[error("the numbers of a periodic or compact namespace can't be reserved")]
+    /// Ranges of an ordered, compact or periodic namespace were requested. Clients reserve IDs by asking for ranges, and
+    /// reserved IDs would come out of order, be gaps, or outlive their period.
+    #[error("the IDs of an ordered, compact or periodic namespace can't be reserved")]
     NotReservable,
     /// The request is for no IDs, or for too many.
     #[error("{asked} IDs were requested; the maximum is {most}")]

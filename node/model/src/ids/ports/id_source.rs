@@ -131,7 +131,7 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// counters.
     async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError>;
 
-    /// Whether clients may reserve IDs of a namespace. Periodic and compact namespaces don't allow that.
+    /// Whether clients may reserve IDs of a namespace. Ordered, compact and periodic namespaces don't allow that.
     async fn is_reservable(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
 
     /// The step between a namespace's IDs, if this node has used the namespace and knows that it is ordered (its IDs

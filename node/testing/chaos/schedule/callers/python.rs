@@ -61,9 +61,8 @@ impl Program {
 
 #[async_trait]
 impl Caller for PythonClient {
-    /// The manual promises order only to a client that reserves nothing.
     fn uses(&self, target: &Target) -> bool {
-        target.name != LINKS && (self.is_on_demand || !target.is_ordered)
+        target.name != LINKS
     }
 
     async fn call(&mut self, request: Request<'_>, _: &mut Rng) -> anyhow::Result<Outcome> {
@@ -78,6 +77,7 @@ impl Caller for PythonClient {
             Err(_) if line.starts_with("refused") => Answer::Refused(line),
             Err(_) => Answer::Failed(line),
         };
-        Ok(request.outcome(if self.is_on_demand { Proof::Sent } else { Proof::FromReserve }, answer))
+        let may_reserve = !self.is_on_demand && !request.target.is_ordered;
+        Ok(request.outcome(if may_reserve { Proof::FromReserve } else { Proof::Sent }, answer))
     }
 }

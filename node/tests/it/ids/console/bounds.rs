@@ -50,8 +50,7 @@ async fn a_member_without_a_leader_knows_its_grants_but_no_bound() {
     for page in pages {
         eventually(page, || claims_a_bound(&browser, page)).await;
     }
-    assert_shows(&browser.open(pages[1]).await, &["on_demand=True", "NewOnDemand", "onDemand: true", "idgen/clients"]);
-    assert!(!browser.open(ORDERS).await.text().contains("on_demand"));
+    assert_shows(&browser.open(pages[1]).await, &["stint.New(config)", "idgen/clients"]);
 
     for member in members.split_off(1) {
         member.kill().await;

@@ -18,8 +18,10 @@ async fn a_start_on_the_next_day_leaves_no_gap_and_nothing_can_be_reserved() {
     }
     let dev = dev.restart_at("2027-01-06 12:00:00").await;
     let client = dev.program.client();
-    let ranges = json!({ "namespace": "tickets", "count": 100, "as": "ranges" });
-    client.post("/api/v1/ids", &ranges).await.problem(409, "ids-not-reservable");
+    for name in ["tickets", "events"] {
+        let ranges = json!({ "namespace": name, "count": 100, "as": "ranges" });
+        client.post("/api/v1/ids", &ranges).await.problem(409, "ids-not-reservable");
+    }
     assert_eq!(next(&client, "tickets").await, 4);
     assert!(next(&client, "events").await > 86_000_000);
 

@@ -25,7 +25,7 @@ async fn periodic_and_scrambled_namespaces_are_created_used_and_traced() {
     assert_eq!(admin.submit(CREATE, &[("kind", "scrambled"), ("name", "bookings"), ("digits", "6")]).await.status, 303);
 
     let wanted = |format| [("namespace", "parcels"), ("count", "2"), ("as", format)];
-    assert_shows(&admin.submit("/ui/ids", &wanted("ranges")).await, &["Numbers with a date"]);
+    assert_shows(&admin.submit("/ui/ids", &wanted("ranges")).await, &["aren’t available as ranges"]);
     let drawn = admin.submit("/ui/ids", &wanted("number")).await;
     assert_shows(&drawn, &["0002</pre>", "starts again each year (Europe/Berlin)", "9,997", "this year"]);
     assert_shows(&drawn, &["scrambled, 6 digits", "900,000"]);

@@ -53,7 +53,7 @@ pub(crate) struct IssueIdsRequest {
     /// The namespace of the IDs.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     namespace: String,
-    /// How many IDs: 1 to 100,000, or up to 10,000,000 as `ranges` (not for Snowflake, periodic or scrambled IDs).
+    /// How many IDs: 1 to 100,000, or up to 10,000,000 as `ranges` (not for Snowflake, ordered or scrambled IDs).
     #[serde(default = "one")]
     #[schema(default = 1, minimum = 1, maximum = 10_000_000)]
     count: u64,

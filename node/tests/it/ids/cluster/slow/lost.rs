@@ -131,7 +131,10 @@ async fn the_status_and_the_audit_show_how_far_a_namespace_has_got() {
     let node = cluster.serve(1, &[]).await;
     let client = node.client();
     client.post("/api/v1/namespaces", &json!({ "name": "orders", "stride": 10, "ordered": true })).await;
-    client.post("/api/v1/ids", &json!({ "namespace": "orders", "count": 2_000_000, "as": "ranges" })).await;
-    assert_eq!(cluster.status().await.unwrap()["namespaces"][0]["floor"], 20_000_001, "an ID, not a counter");
-    assert!(client.get("/api/v1/ids/audit").await.text().contains("\"floor\":2000001"));
+    // The audit records an ordered namespace's floor once for each million IDs.
+    for _ in 0..10 {
+        assert_eq!(client.post("/api/v1/ids", &json!({ "namespace": "orders", "count": 100_000 })).await.status, 200);
+    }
+    assert_eq!(cluster.status().await.unwrap()["namespaces"][0]["floor"], 10_000_001, "an ID, not a counter");
+    assert!(client.get("/api/v1/ids/audit").await.text().contains("\"floor\":1000001"));
 }

@@ -47,13 +47,13 @@ impl Dev {
     async fn restore(self, name: &str, flags: &[&str]) -> Self {
         self.restart(&format!("rm -rf data && cp -a {name} data"), flags).await
     }
+}
 
-    /// Sends the largest increment on a connection of its own. Returns one past the last ID.
-    async fn increment(&self, namespace: &str) -> u64 {
-        let mut client = RespClient::signed_in(&self.resp, &self.program.key).await.unwrap();
-        let answer = client.ask(&format!("INCRBY {namespace} {LARGEST}")).await;
-        answer.strip_prefix(':').unwrap_or_else(|| panic!("{answer}")).parse::<u64>().unwrap() + 1
-    }
+/// Sends the largest increment on a connection of its own. Returns one past the last ID.
+async fn increment(address: &str, node: &Program, namespace: &str) -> u64 {
+    let mut client = RespClient::signed_in(address, &node.key).await.unwrap();
+    let answer = client.ask(&format!("INCRBY {namespace} {LARGEST}")).await;
+    answer.strip_prefix(':').unwrap_or_else(|| panic!("{answer}")).parse::<u64>().unwrap() + 1
 }
 
 async fn create(client: &Client, namespace: &Value) {
@@ -63,16 +63,24 @@ async fn create(client: &Client, namespace: &Value) {
 
 /// Requests IDs. Returns the lowest one, and one past the highest.
 async fn draw(client: &Client, namespace: &str, count: u64) -> Range<u64> {
-    let answer = client.post("/api/v1/ids", &json!({ "namespace": namespace, "count": count, "as": "ranges" })).await;
+    let answer = client.post("/api/v1/ids", &json!({ "namespace": namespace, "count": count })).await;
+    let body = answer.json();
+    let ids = body["ids"].as_array().unwrap_or_else(|| panic!("{answer:?}"));
+    ids[0].as_u64().unwrap()..ids[ids.len() - 1].as_u64().unwrap() + 1
+}
+
+/// Requests the largest ranges. Returns one past the last ID.
+async fn reserve(client: &Client, namespace: &str) -> u64 {
+    let answer = client.post("/api/v1/ids", &json!({ "namespace": namespace, "count": LARGEST, "as": "ranges" })).await;
     let body = answer.json();
     let ranges = body["ranges"].as_array().unwrap_or_else(|| panic!("{answer:?}"));
-    ranges[0]["start"].as_u64().unwrap()..ranges[ranges.len() - 1]["end"].as_u64().unwrap()
+    ranges[ranges.len() - 1]["end"].as_u64().unwrap()
 }
 
 #[tokio::test]
 async fn the_largest_requests_at_full_speed_are_all_answered_and_a_restore_repeats_none_of_their_ids() {
     // A namespace, whether it is ordered, and whether its IDs are requested over the Redis protocol.
-    let ways = [("a", false, false), ("b", false, true), ("c", true, false), ("d", true, true)];
+    let ways = [("a", false, false), ("b", false, true), ("c", true, true)];
     let dev = Dev::start().await;
     for (name, ordered, _) in ways {
         create(&dev.program.client(), &json!({ "name": name, "ordered": ordered })).await;
@@ -81,7 +89,7 @@ async fn the_largest_requests_at_full_speed_are_all_answered_and_a_restore_repea
     let (running, client) = (&dev, &dev.program.client());
     let ends = join_all(ways.map(|(name, _, over_resp)| {
         in_parallel(8, 0..70, move |_| async move {
-            if over_resp { running.increment(name).await } else { draw(client, name, LARGEST).await.end }
+            if over_resp { increment(&running.resp, &running.program, name).await } else { reserve(client, name).await }
         })
     }))
     .await;
@@ -145,16 +153,19 @@ async fn with_repair_ids_a_newer_backup_continues_above_the_restore_of_an_older_
 
 #[tokio::test]
 async fn three_allocators_grant_no_more_than_a_restore_skips_and_any_node_can_repair_them() {
-    let fleet = Fleet::start(FleetOptions { replicas: 0, nodes: 2, ..FleetOptions::default() }).await;
-    let clients = &[fleet.client(0), fleet.client(1)];
-    create(&clients[0], &json!({ "name": "orders" })).await;
-    create(&clients[0], &json!({ "name": "events", "ordered": true })).await;
+    let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
+    let ports = &[free_address(), free_address()];
+    let serve = async |number: usize| fleet.serve(number as u64, &[("STINT_RESP__LISTEN", &ports[number])]).await;
+    let nodes = &[serve(0).await, serve(1).await];
+    ready(&nodes[0]).await;
+    create(&nodes[0].client(), &json!({ "name": "orders" })).await;
+    create(&nodes[0].client(), &json!({ "name": "events", "ordered": true })).await;
     let began = Instant::now();
     let flood = |name| {
         in_parallel(8, 0..50, move |n| async move {
-            let ids = draw(&clients[n % 2], name, LARGEST).await;
+            let end = increment(&ports[n % 2], &nodes[n % 2], name).await;
             let skipped = (1 << 28) + 100_000 * began.elapsed().as_millis();
-            assert!(u128::from(ids.end) <= skipped, "`{name}` issued {ids:?} when a restore would skip {skipped}");
+            assert!(u128::from(end) <= skipped, "`{name}` reached {end} when a restore would skip {skipped}");
         })
     };
     join(flood("orders"), flood("events")).await;
