@@ -2,6 +2,7 @@
 //! and namespace patterns such as `tickets.*`.
 
 use stint_idgen::allocator::{NamespaceName, PeriodUnit, Periodic, Refusal, Shape};
+use stint_model::ids::ports::id_source::SeedLimit;
 use stint_model::ports::coordination::NamespaceReport;
 use stint_model::values::timestamp::UnixMs;
 
@@ -37,13 +38,19 @@ impl Problem {
 }
 
 /// The error for a seed that needs an admin, with the admin's command.
-pub(super) fn seed_too_high(namespace: &NamespaceName, seed: u64, most_skipped: Option<u64>) -> Problem {
+pub(super) fn seed_too_high(namespace: &NamespaceName, seed: u64, limit: SeedLimit) -> Problem {
     let command = format!("stint namespaces set {namespace} --floor {}", seed.saturating_add(1));
-    let reason = match most_skipped {
-        Some(most) => format!(
-            "seeds may skip only {most} IDs from the pattern's start; an admin can run `{command}`, or set a higher floor"
+    let reason = match limit {
+        SeedLimit::Skip(most) => {
+            format!(
+                "seeds may skip only {most} IDs from the start; an admin can run `{command}`, or set a higher floor"
+            )
+        }
+        SeedLimit::Floor => format!(
+            "the namespace is in use, and would still issue that ID; remove the seed from your program, or let an admin \
+             run `{command}`"
         ),
-        None => format!("the namespace has no higher ID; an admin can run `{command} --max N`"),
+        SeedLimit::LastId => format!("the namespace has no higher ID; an admin can run `{command} --max N`"),
     };
     Problem::new(ProblemKind::InvalidField, format!("{seed} is too high, because {reason}"))
 }

@@ -123,9 +123,7 @@ impl From<IdError> for Problem {
                 "ordered",
                 format!("{refusal}, which can't be changed; use another name"),
             ),
-            IdError::SeedTooHigh { namespace, seed, most_skipped } => {
-                super::kinds::seed_too_high(&namespace, seed, most_skipped)
-            }
+            IdError::SeedTooHigh { namespace, seed, limit } => super::kinds::seed_too_high(&namespace, seed, limit),
             IdError::Allocator(error) => error.into(),
             IdError::Fence(error @ StoreError::Refused { .. }) => error.into(),
             IdError::Stalled { .. } | IdError::Fence(_) | IdError::Snowflake(_) => {

@@ -18,7 +18,7 @@ use stint_model::ports::coordination::NamespaceReport;
 use super::cached_status::CachedStatus;
 use super::direct::{Counters, DirectIds, MAX_SHARED};
 use super::holder::Holder;
-use super::seeds::takes_seed;
+use super::seeds::{SeedMarks, next_counter, takes_seed};
 use super::{Context, start_buffer};
 use crate::buffer::IdBuffer;
 
@@ -43,6 +43,7 @@ pub(super) struct Issuer {
     pub(super) label: NamespaceName,
     /// Whether the namespace could still take a seed when this issuer started.
     was_seedable: bool,
+    pub(super) seeds: SeedMarks,
     /// [`Allocator::recoveries`](stint_model::ports::coordination::Allocator::recoveries) before the lookup of the
     /// namespace.
     recoveries: u64,
@@ -71,6 +72,7 @@ impl Issuer {
     /// is put off until a draw or [`Self::warm_up`], because a block would make it count as used (see `seeds`).
     pub(super) fn start(report: NamespaceReport, recoveries: u64, context: &Arc<Context>) -> Result<Self, IdError> {
         let was_seedable = takes_seed(&report);
+        let seeds = SeedMarks::new(next_counter(&report, context.clock.unix_ms()));
         let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
         let name = status.name.clone();
         let spec = NamespaceSpec { limit: u64::MAX, ..status.spec };
@@ -114,6 +116,7 @@ impl Issuer {
             is_reservable,
             label: pattern.unwrap_or(name),
             was_seedable,
+            seeds,
             recoveries,
             is_warm: AtomicBool::new(false),
             source,
@@ -160,15 +163,25 @@ impl Issuer {
         self.label == *name || self.is_warm.load(Ordering::Relaxed)
     }
 
-    /// False if this node knows that the namespace takes no seed, without asking the allocators.
-    pub(super) fn may_take_seed(&self) -> bool {
-        self.was_seedable && self.issued.get().is_none() && self.buffer().is_none_or(|buffer| buffer.remaining() == 0)
+    /// The lowest counter whose ID is above `seed`. Scrambled IDs have no order, so a seed asks nothing of them.
+    pub(super) fn floor_for(&self, seed: u64) -> u64 {
+        if self.scrambler.is_some() {
+            return 0;
+        }
+        self.spec.counter_from(seed.saturating_add(1)).unwrap_or(u64::MAX)
+    }
+
+    /// Whether this node knows, without asking the allocators, that they have passed `seed`.
+    pub(super) fn has_passed(&self, seed: u64) -> bool {
+        let next_reserved = self.buffer().and_then(|buffer| buffer.peek()).unwrap_or(0);
+        !self.is_outdated() && self.floor_for(seed) <= self.seeds.passed().max(next_reserved)
     }
 
     /// `None` until the namespace is used, so that no pipeline draws its IDs ahead of a seed.
     pub(super) fn stride_if_ordered(&self) -> Option<u64> {
         let is_ordered = matches!(self.source, Source::Ordered);
-        if is_ordered && !self.may_take_seed() { Some(self.spec.stride) } else { None }
+        let may_take_seed = self.was_seedable && self.issued.get().is_none();
+        if is_ordered && !may_take_seed { Some(self.spec.stride) } else { None }
     }
 
     pub(super) fn count_issued(&self, count: u64) {
@@ -200,6 +213,9 @@ impl Issuer {
             }
             Source::Ordered => vec![self.direct.take(count).await?],
         };
+        if let (Source::Ordered, Some(taken)) = (&self.source, ranges.last()) {
+            self.seeds.pass(taken.end());
+        }
         Ok(match &self.scrambler {
             None => IdRun::join_all(ranges.into_iter().map(|range| self.run(range))),
             Some(scrambler) => scramble(scrambler, ranges).await,

@@ -158,7 +158,7 @@ impl IssueIds {
     }
 
     /// Checks that `sender` can ask this node for IDs of `namespace`. No ID is issued, but the node starts to reserve
-    /// some. So only the first check of a namespace needs the allocators.
+    /// some, unless the namespace is unused. Only the first check of a namespace needs the allocators.
     ///
     /// # Errors
     /// As [`Self::issue`], except that a used-up namespace is no error.
@@ -170,8 +170,8 @@ impl IssueIds {
         Ok(self.issuer.prepare(namespace).await?)
     }
 
-    /// Like [`Self::prepare`], but an unused namespace of a pattern then continues above `seed`. It skips at most as
-    /// many IDs as `sender` could take with one increment.
+    /// Like [`Self::prepare`], but an unused namespace then continues above `seed`. It skips at most as many IDs as
+    /// `sender` could take with one increment. In a used namespace, a seed that the allocators haven't passed fails.
     pub async fn seed(&self, sender: &Identity, namespace: &NamespaceName, seed: u64) -> Result<(), IssueError> {
         if namespace.is_snowflake() {
             return self.prepare(sender, namespace).await;

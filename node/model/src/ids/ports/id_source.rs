@@ -113,18 +113,19 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// [`IdError`] if the namespace doesn't exist, or if the allocators don't respond.
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
 
-    /// Starts to reserve IDs like [`Self::warm_up`], but not for an unused namespace of a pattern such as `tickets.*`,
-    /// which can still get a [seed](Self::seed).
+    /// Starts to reserve IDs like [`Self::warm_up`], but not for an unused namespace, which can still take a
+    /// [seed](Self::seed).
     ///
     /// # Errors
     /// [`IdError`] if the namespace neither exists nor could be created, or if the allocators don't respond.
     async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError>;
 
-    /// Makes an unused namespace of a pattern continue above `seed`, and creates it for that. For every other namespace,
-    /// this is [`Self::prepare`]. Repeating it does no harm.
+    /// Makes an unused plain namespace continue above `seed`, and creates it from its pattern for that. In every other
+    /// namespace, this checks that the allocators have passed `seed`. Repeating it does no harm.
     ///
     /// # Errors
-    /// As [`Self::prepare`], and [`IdError::SeedTooHigh`] if the namespace would skip more than `most_skipped` IDs in all.
+    /// As [`Self::prepare`], and [`IdError::SeedTooHigh`] if that check fails, or if the namespace would skip more than
+    /// `most_skipped` IDs in all.
     async fn seed(&self, namespace: &NamespaceName, seed: u64, most_skipped: u64) -> Result<(), IdError>;
 
     /// Whether a namespace whose IDs are about to be issued is periodic or scrambled. `None` if they are plain
@@ -172,14 +173,9 @@ pub enum IdError {
     Refused(#[source] Refusal),
     #[error("the ID source has no IDs left")]
     Exhausted,
-    /// Only an admin may let a namespace begin this high.
+    /// Only an admin may let a namespace continue this high.
     #[error("`{namespace}` can't be seeded with {seed}")]
-    SeedTooHigh {
-        namespace: NamespaceName,
-        seed: u64,
-        /// How many IDs seeds may skip. `None` if the namespace has no ID above the seed.
-        most_skipped: Option<u64>,
-    },
+    SeedTooHigh { namespace: NamespaceName, seed: u64, limit: SeedLimit },
     #[error("the allocator didn't respond")]
     Allocator(#[from] CoordinationError),
     /// The database couldn't confirm the block.
@@ -265,6 +261,17 @@ impl IdError {
             Self::Refused(_) | Self::Exhausted | Self::SeedTooHigh { .. } | Self::LaneTaken => false,
         }
     }
+}
+
+/// What keeps a namespace from continuing above a seed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SeedLimit {
+    /// Seeds may skip only this many IDs.
+    Skip(u64),
+    /// The namespace is in use or periodic, so no seed raises its floor.
+    Floor,
+    /// The namespace has no ID above the seed.
+    LastId,
 }
 
 /// Reports whether this node has reserved IDs.

@@ -18,8 +18,8 @@ impl Caller for RedisCaller {
     }
 
     async fn call(&mut self, request: Request<'_>, random: &mut Rng) -> anyhow::Result<Outcome> {
-        let is_tenant = prefix_of(&request.target.name).is_some();
-        let seed = if is_tenant && random.bool() { Some(random.u64(..20_000)) } else { None };
+        let one_in = if prefix_of(&request.target.name).is_some() { 2 } else { 10 };
+        let seed = if random.u8(..one_in) == 0 { Some(random.u64(..20_000)) } else { None };
         let answer = match increment(&request, seed).await {
             Ok(last) => Answer::Ids((last + 1 - request.count..=last).collect()),
             Err(error) if error.code().is_some() => Answer::Refused(error.to_string()),

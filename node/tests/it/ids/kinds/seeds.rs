@@ -1,9 +1,9 @@
-//! Programs that begin a tenant's counter with `SET … NX`, and admins who do so with a floor.
+//! Programs that begin a counter with `SET … NX`, and admins who do so with a floor.
 
 use futures_util::future::join;
 use serde_json::json;
 
-use super::{NAMESPACES, PATTERNS, TwoNodes, create, next, printed, stint, with};
+use super::{NAMESPACES, PATTERNS, TwoNodes, bookings, create, next, printed, stint, with};
 use crate::support::{Redis, RespClient, commands, eventually, free_address, last_line, shell};
 
 /// Sends the commands in one write, and returns their answers.
@@ -28,8 +28,8 @@ async fn a_seeded_counter_of_each_kind_continues_as_in_redis() {
             "SETNX ?:2 500\nEXISTS ?:2\nINCRBY ?:2 10",
             "INCR ?:1\nSET ?:3 70 EX 60 NX\nINCR ?:1\nINCR ?:3\nINCR ?:3",
             "MULTI\nINCR ?:1\nSETNX ?:4 9\nINCR ?:4\nINCRBY ?:4 5\nEXEC",
-            "MULTI\nINCR ?:5\nSETNX ?:5 9\nINCR ?:5\nEXEC",
-            "SETNX ?:1 800000\nINCR ?:1",
+            "MULTI\nINCR ?:5\nSETNX ?:5 1\nINCR ?:5\nEXEC",
+            "SETNX ?:1 502\nINCR ?:1",
             "SETNX ?:6 500\nSETNX ?:6 20\nSETNX ?:6 0\nINCR ?:6",
         ] {
             let script = script.replace('?', kind);
@@ -64,15 +64,48 @@ async fn the_answer_is_that_for_an_existing_key_and_other_values_change_nothing(
     assert_eq!(pipeline(&mut redis, "SETNX t:a 100\nINCR t:a").await, [":0", ":101"]);
     assert!(redis.ask("INCRBY odd:a 2").await.contains("aren't consecutive"));
     assert_eq!(pipeline(&mut redis, "SET odd:a 501 NX\nINCR odd:a").await, ["$-1", ":503"]);
-    assert_eq!(pipeline(&mut redis, "SETNX plain 500\nINCR plain").await, [":0", ":1"]);
-    // The other node has used this namespace.
-    assert_eq!(next(&nodes.clients()[1], "t.used").await, 100);
-    assert_eq!(redis.ask("SETNX t:used 50000000").await, ":0");
-    assert!(redis.number("INCR t:used").await.unwrap() < 10_000);
+    assert_eq!(pipeline(&mut redis, "EXISTS plain\nSETNX plain 500\nINCR plain").await, [":1", ":0", ":501"]);
     // An attempt that ended after the namespace was created leaves it like this. Looking at it reserves no block.
     printed(&nodes.nodes[0], "namespaces set t.begun --floor 100").await;
     assert_eq!(pipeline(&mut redis, "EXISTS t:begun\nSETNX t:begun 0").await, [":1", ":0"]);
     assert_eq!(pipeline(&mut redis, "SETNX t:begun 500\nINCR t:begun").await, [":0", ":501"]);
+}
+
+#[tokio::test]
+async fn a_used_namespace_fails_a_seed_that_it_would_still_issue_until_an_admin_raises_its_floor() {
+    let nodes = TwoNodes::start().await;
+    let ([admin, other], mut redis) = (nodes.clients(), nodes.redis().await);
+    for (name, ordered) in [("normal", false), ("rising", true)] {
+        create(&admin, NAMESPACES, &json!({ "name": name, "ordered": ordered })).await;
+        assert_eq!(redis.ask(&format!("INCR {name}")).await, ":1");
+        // The highest ID in a table can come from another node's block.
+        let highest = next(&other, name).await;
+        assert_eq!(redis.ask(&format!("SETNX {name} {highest}")).await, ":0");
+        assert_eq!(redis.ask(&format!("INCR {name}")).await, if ordered { ":3" } else { ":2" });
+
+        let script = format!("SETNX {name} 5000000\nINCR {name}");
+        let answers = pipeline(&mut redis, &script).await;
+        assert!(answers[0].contains("5000000 is too high, because the namespace is in use"), "{answers:?}");
+        assert_eq!(answers[1], answers[0]);
+        let command = answers[0].split('`').nth(1).unwrap();
+        printed(&nodes.nodes[1], command.strip_prefix("stint ").unwrap()).await;
+        assert!(redis.number(&format!("INCR {name}")).await > Some(5_000_000));
+    }
+    // An ordered namespace has no blocks, so the first ID that it hasn't issued fails.
+    assert_eq!(redis.ask("SETNX rising 5000001").await, ":0");
+    assert!(redis.ask("SETNX rising 5000002").await.contains("is too high"));
+}
+
+#[tokio::test]
+async fn a_periodic_namespace_checks_its_seeds_and_a_scrambled_one_ignores_them() {
+    let nodes = TwoNodes::start().await;
+    let ([admin, _], mut redis) = (nodes.clients(), nodes.redis().await);
+    printed(&nodes.nodes[0], "namespaces create parcels --kind periodic --period year --digits 4").await;
+    create(&admin, NAMESPACES, &bookings(6)).await;
+    assert_eq!(redis.ask("SETNX parcels 20260000").await, ":0");
+    assert!(redis.ask("SETNX parcels 99990000").await.contains("is too high"));
+    assert_eq!(redis.ask("SETNX bookings 99999999999").await, ":0");
+    assert!(redis.number("INCR bookings").await.is_some());
 }
 
 #[tokio::test]
@@ -95,6 +128,7 @@ async fn a_high_seed_needs_the_admins_command_and_no_increment_passes_it() {
     let ([admin, _], mut redis) = (nodes.clients(), nodes.redis().await);
     create(&admin, PATTERNS, &json!({ "pattern": "t.*", "compact": true })).await;
     create(&admin, PATTERNS, &json!({ "pattern": "few.*", "quota": 100, "max": 9999 })).await;
+    create(&admin, NAMESPACES, &json!({ "name": "plain", "start": 1000 })).await;
     let answers = pipeline(&mut redis, "SETNX t:a 10000001\nINCR t:a\nMULTI\nINCR t:a\nEXEC").await;
     let command = answers[0].split('`').nth(1).unwrap();
     assert_eq!(command, "stint namespaces set t.a --floor 10000002");
@@ -113,6 +147,8 @@ async fn a_high_seed_needs_the_admins_command_and_no_increment_passes_it() {
         ("SETNX few:c 50", ":0"),
         ("INCR few:c", ":51"),
         ("SETNX few:a 100", ":0"),
+        ("SETNX plain 10000999", ":0"),
+        ("SETNX plain 10001000", "-ERR invalid-field: 10001000 is too high, because seeds may skip only"),
         ("SETNX few:b 101", "-ERR invalid-field: 101 is too high"),
         ("SETNX few:b 9999", "-ERR invalid-field: 9999 is too high, because the namespace has no higher ID"),
     ] {
@@ -129,7 +165,7 @@ async fn an_increment_repeats_a_seed_that_an_outage_has_failed_and_no_seed_ends_
     assert_eq!(redis.ask("INCR t:used").await, ":1");
     nodes.cluster.take(1).terminate().await;
     assert!(redis.ask("SETNX t:a 500").await.starts_with("-LOADING"));
-    assert_eq!(redis.ask("SETNX t:used 500").await, ":0");
+    assert_eq!(redis.ask("SETNX t:used 1").await, ":0");
     nodes.cluster.start(1, &[]).await;
     eventually("the allocator is back", || async { nodes.redis().await.ask("EXISTS t:b").await == ":1" }).await;
     assert_eq!(redis.ask("INCR t:a").await, ":501");

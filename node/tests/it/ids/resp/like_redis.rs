@@ -7,8 +7,8 @@ use crate::support::{Redis, RespClient};
 const SCRIPTS: [&str; 12] = [
     "PING\nping  hello\r\nECHO \"a b\"\r\nECHO 'a\"b'\r\nECHO \"\"\r\nECHO a\\b\r\nECHO\r\nPING a b\r\n",
     "EXISTS orders\nEXISTS absent\nEXISTS orders absent orders\nEXISTS\n",
-    "SETNX orders 7\nSETNX orders\nSET orders 7 NX\nset orders 7 ex 300 nx\nSET orders 7 NX PXAT 1\nINCR orders\n",
-    "SET orders 7 NX KEEPTTL\nSET orders 7 NX XX\nSET orders 7 NX EX\nSET orders 7 NX EX 1 PX 1\n",
+    "SETNX orders 0\nSETNX orders\nSET orders 0 NX\nset orders 0 ex 300 nx\nSET orders 0 NX PXAT 1\nINCR orders\n",
+    "SET orders 0 NX KEEPTTL\nSET orders 7 NX XX\nSET orders 7 NX EX\nSET orders 7 NX EX 1 PX 1\n",
     "MULTI\nINCR orders\nINCRBY orders 10\nPING\nSET orders 0 NX\nEXISTS orders\nINCR orders\nEXEC\nINCR orders\n",
     "MULTI\nEXEC\nEXEC\nDISCARD\n",
     "MULTI\nINCR orders\nDISCARD\nINCR orders\n",

@@ -85,6 +85,7 @@ async fn a_reached_quota_a_missing_right_and_a_removed_key_name_the_service() {
     let mut redis = RespClient::signed_in(&resp, &key).await.unwrap();
 
     assert_eq!((draw(&shop, "tickets").await, draw(&shop, "orders").await), (409, 403));
+    assert_eq!(redis.ask("INCR tickets").await, ":1");
     assert!(redis.ask("INCRBY tickets 10").await.starts_with("-ERR quota-reached"));
     assert!(redis.ask("INCR marked@example.com").await.starts_with("-NOPERM"));
     std::fs::write(&file, "").unwrap();
