@@ -119,6 +119,8 @@ async fn no_confirmed_link_is_lost_in_a_switchover_a_kill_of_the_leader_and_its_
     for node in &nodes {
         ready(node).await;
         assert_eq!(lost(&node.client(), &confirmed).await, [""; 0]);
+        let diagnosis = node.client().get("/api/v1/diagnosis").await.text().to_owned();
+        assert!(!diagnosis.contains("lossy-failover"), "{diagnosis}");
     }
     let last = format!("SELECT count(*) FROM links WHERE url = '{}'", confirmed.last().expect("there are links").url);
     let has_it = || async { (patroni.execute(second, "stint", &last) == "1").then_some(()) };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::health::database::{Cause, WriteBlocker};
+use stint_model::health::warning::Warning;
 use stint_model::ports::coordination::Condition;
 use stint_service::diagnosis::{Bound, Finding};
 use stint_telemetry::failing::{Failing, FailureKind};
@@ -125,11 +126,16 @@ impl Advice {
                 format!("the pattern {prefix}* has no room for new names"),
                 "Raise its limit with `stint patterns set --max-namespaces`, or set it to 0 to close the pattern.",
             ),
+            Finding::LossyFailover(failover) => {
+                let Warning { problem, remedy, is_urgent } = failover.warning();
+                Self { is_urgent, ..Self::new("lossy-failover", "stintprimarychanged", problem, sentence(&remedy)) }
+            }
             Finding::SecondPrimary(server) => Self::new(
                 "second-primary",
                 "stintprimarychanged",
                 format!("{} accepts writes, although it isn’t the primary in use", short_name(server)),
-                "Stop it, and rebuild it as a replica.",
+                "Keep the nodes away from it. Dump it, in case it has changes that the primary lacks. Only then rebuild it \
+                 as a replica.",
             ),
             Finding::NoWorkerId(error) => Self::new(
                 "no-worker-id",
@@ -261,14 +267,16 @@ impl Advice {
                 "replica-unused",
                 "stintreplicaout",
                 format!("the replica {} is not in use", short_name(server)),
-                "If it was the primary before a failover, rebuild it as a replica. Otherwise start or repair it.",
+                "If it was the primary before a failover, keep the nodes away from it, dump it, and then rebuild it as a \
+                 replica. Otherwise start or repair it.",
             )
             .because(error),
             Finding::FormerPrimary { server, error } => Self::new(
                 "replica-unused",
                 "stintprimarychanged",
                 format!("the former primary {} is not in use", short_name(server)),
-                "Don’t start it as it is: it would be a second primary. Rebuild it as a replica.",
+                "Don’t start it where nodes reach it: it would be a second primary. Dump it, in case it has changes that \
+                 the primary lacks. Only then rebuild it as a replica.",
             )
             .because(error),
             Finding::RequestsFail(all) => {

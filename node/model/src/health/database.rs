@@ -1,8 +1,10 @@
 //! The health of the database as one node sees it: whether the node can read and write, and if not, why.
 
-use super::warning::Warning;
 use std::fmt;
 use std::time::Duration;
+
+use super::warning::Warning;
+use crate::values::timestamp::UnixMs;
 
 /// All servers of the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,6 +21,8 @@ pub struct Database {
     pub standbys: Option<Standbys>,
     /// Whether commits waited for a replica when the primary last answered. If it never has, the replicas' settings say.
     pub is_synchronous: bool,
+    /// A failover of the last day that may have lost changes.
+    pub lossy_failover: Option<LossyFailover>,
     /// The primary's connection limit, and what the nodes need. `None` if the primary doesn't reveal these numbers.
     pub connections: Option<ConnectionBudget>,
     /// Why the primary refuses new connections, although those that are open still work.
@@ -49,6 +53,14 @@ pub struct Replica {
     pub missing_bytes: Option<u64>,
     /// Why the node doesn't read from this server. `None` if it does.
     pub exclusion: Option<String>,
+}
+
+/// A failover while commits waited for no replica, so that the new primary may lack confirmed changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LossyFailover {
+    pub at: UnixMs,
+    /// The time of the last commit that the promoted server has received. `None` if the server doesn't know it.
+    pub last_commit: Option<UnixMs>,
 }
 
 /// Why a node can't write.
@@ -103,6 +115,27 @@ pub struct ConnectionBudget {
     pub available: u32,
     pub nodes: u32,
     pub per_node: u32,
+}
+
+impl LossyFailover {
+    const REPORTED_FOR: Duration = Duration::from_hours(24);
+
+    pub fn is_reported_at(self, now: UnixMs) -> bool {
+        now.since(self.at) < Self::REPORTED_FOR
+    }
+
+    pub fn warning(self) -> Warning {
+        let changes = match self.last_commit {
+            Some(time) => format!("the changes after {time}"),
+            None => "the last changes".to_owned(),
+        };
+        Warning::urgent(
+            format!("{changes} may be missing, because replication was asynchronous at the failover of {}", self.at),
+            "dump the old primary before you rewind or rebuild it, because it may have the only copy. Then repeat what \
+             is missing: first revocations of API keys, removals of people, blocks and deletions, then new links and \
+             edits",
+        )
+    }
 }
 
 impl Cause {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, NoticedRollback, PoolStatus};
 use stint_model::health::certificate::{CertificateProblem, TlsPort};
-use stint_model::health::database::{Cause, ConnectionBudget, Database, WriteBlocker};
+use stint_model::health::database::{Cause, ConnectionBudget, Database, LossyFailover, WriteBlocker};
 use stint_model::health::warning::Warning;
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
 use stint_telemetry::failing::{Failing, Purpose};
@@ -59,6 +59,8 @@ pub enum Finding {
     PeriodFull { first: NamespaceName, more: usize },
     /// The pattern with this prefix, such as `tickets.*`, has created as many namespaces as it may.
     PatternFull(NamespaceName),
+    /// A failover of the last day may have lost confirmed changes.
+    LossyFailover(LossyFailover),
     /// This server accepts writes, but another one is the primary.
     SecondPrimary(String),
     /// The node has no Snowflake worker ID although the allocators work, and why.
@@ -409,6 +411,7 @@ fn by_cause(failing: Vec<Failing>) -> Vec<Vec<Failing>> {
 /// The findings about the database, other than [`Database::write_blocker`].
 fn weak_spots(database: &Database) -> Vec<Finding> {
     let mut findings = Vec::from_iter(database.new_connections.clone().map(Finding::CannotStart));
+    findings.extend(database.lossy_failover.map(Finding::LossyFailover));
     for replica in &database.replicas {
         let server = replica.server.clone();
         match replica.exclusion.clone() {

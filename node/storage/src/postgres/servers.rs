@@ -13,6 +13,7 @@ mod deployment_id;
 mod distance;
 mod failed_writes;
 mod lag;
+mod lossy_failover;
 mod parameters;
 mod pool;
 mod pooler;

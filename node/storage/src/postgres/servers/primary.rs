@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sqlx::{Connection, PgConnection};
-use stint_model::health::database::{Cause, WriteBlocker};
+use stint_model::health::database::{Cause, LossyFailover, WriteBlocker};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::timeline::TimelineRegister;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::check::{Commits, Lineage, Role, StuckCommits, check_primary};
+use super::lossy_failover;
 use super::record::{self, Record, TimelineRecord};
 use super::state::Candidate;
 use super::succession::{Adopts, Claim, Origin, Outdated, Recorded, Succession, Used};
@@ -100,10 +101,15 @@ pub(super) async fn rehearse(tracker: &Tracker, deployment: Deployment) {
             let (connection, found) = chooser.connect(candidate).await?;
             connection.close().await?;
             let claim = chooser.claim(&found);
-            Ok(claim.judge().map(|_| (claim.timeline(), found.record.clone()))?)
+            claim.judge()?;
+            Ok((claim.timeline(), found))
         };
         match in_time(judging).await {
-            Ok((timeline, record)) => return tracker.use_as_primary(&mut tracker.state(), candidate, timeline, record),
+            Ok((timeline, found)) => {
+                let mut state = tracker.state();
+                state.lossy_failover = found.lossy_failover;
+                return tracker.use_as_primary(&mut state, candidate, timeline, found.record);
+            }
             Err(refusal) => chooser.note(candidate, &refusal),
         }
     }
@@ -156,6 +162,7 @@ struct Found {
     position: u64,
     recorded: Recorded,
     record: TimelineRecord,
+    lossy_failover: Option<LossyFailover>,
 }
 
 impl Chooser<'_> {
@@ -181,7 +188,7 @@ impl Chooser<'_> {
         if self.tracker.state().seen[index].commits() == Commits::Stuck {
             return Err(StuckCommits.into());
         }
-        let (used, record) = in_time(self.record(&mut connection, lineage, may_renumber)).await?;
+        let (used, found) = in_time(self.record(&mut connection, lineage, may_renumber)).await?;
         // An error doesn't matter here, because everything is committed.
         let _ = timeout(RECORD_DEADLINE, connection.close()).await;
         if self.used.is_none_or(|last| last.timeline != used.timeline) {
@@ -192,7 +199,12 @@ impl Chooser<'_> {
         if used.timeline < state.newest || !self.tracker.candidates(&mut state).contains(&candidate) {
             return Err(Refusal::Changed);
         }
-        self.tracker.use_as_primary(&mut state, candidate, used.timeline, record);
+        let is_loss_known = state.lossy_failover == found.lossy_failover;
+        state.lossy_failover = found.lossy_failover;
+        self.tracker.use_as_primary(&mut state, candidate, used.timeline, found.record);
+        if !is_loss_known && let Some(failover) = state.recent_lossy_failover() {
+            tracing::warn!("{}", failover.warning());
+        }
         if !lineage.shows_log && self.used.is_none() {
             tracing::warn!(
                 "the database doesn't show its write-ahead log, like Amazon Aurora, so nodes read no replicas and \
@@ -226,7 +238,13 @@ impl Chooser<'_> {
         }
         match record.required_system.clone().filter(|required| *required != lineage.system.to_string()) {
             Some(recorded) => Err(Refusal::OtherSystem { found: lineage.system, recorded }),
-            None => Ok(Found { lineage, position, recorded: record.recorded(), record: record.timeline_record() }),
+            None => Ok(Found {
+                lineage,
+                position,
+                recorded: record.recorded(),
+                record: record.timeline_record(),
+                lossy_failover: record.lossy_failover(),
+            }),
         }
     }
 
@@ -289,19 +307,20 @@ impl Chooser<'_> {
         Ok(())
     }
 
-    /// Decides which number the server's timeline gets, and records it in the database.
+    /// Decides which number the server's timeline gets, and records it in the database. Also returns what the database
+    /// records afterwards.
     async fn record(
         &self,
         connection: &mut PgConnection,
         lineage: Lineage,
         may_renumber: bool,
-    ) -> Result<(Used, TimelineRecord), Refusal> {
+    ) -> Result<(Used, Found), Refusal> {
         let mut transaction = connection.begin().await?;
         record::lock(&mut transaction).await?;
         // Read the highest announced timeline before the one in the database, because other nodes write them in the
         // opposite order.
         let newest = self.tracker.state().newest;
-        let found = self.look(&mut transaction, lineage).await?;
+        let mut found = self.look(&mut transaction, lineage).await?;
         let succession = Claim { newest, ..self.claim(&found) }.judge()?;
         let offset = match succession {
             Succession::Continues => found.recorded.offset,
@@ -311,6 +330,11 @@ impl Chooser<'_> {
         };
         let timeline = offset.saturating_add(lineage.timeline);
         let (began, record) = record::write(&mut transaction, &found.recorded, timeline, offset).await?;
+        found.record = record;
+        let is_synchronous = self.tracker.state().is_synchronous();
+        if !is_synchronous && self.claim(&found).is_failover_to(timeline) {
+            found.lossy_failover = lossy_failover::write(&mut transaction, timeline).await?;
+        }
         super::deployment_id::assign(&mut transaction, matches!(succession, Succession::Adopted(_))).await?;
         transaction.commit().await?;
         match succession {
@@ -318,7 +342,7 @@ impl Chooser<'_> {
             Succession::Diverged => tracing::warn!(timeline, "{}: continuing on a new timeline", Refusal::Diverged),
             Succession::Adopted(_) => tracing::warn!(timeline, "adopted this database server in place of the old one"),
         }
-        Ok((Used { timeline, began, position: found.position }, record))
+        Ok((Used { timeline, began, position: found.position }, found))
     }
 
     /// Records why a server was not chosen. Logs each reason once.

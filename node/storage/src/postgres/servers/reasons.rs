@@ -59,17 +59,17 @@ pub(super) enum Exclusion {
     UnusedPrimary,
     #[error("it doesn't show its write-ahead log, so its lag is unknown: name only the writer")]
     HidesLog,
-    #[error("it has forked, and was ahead of the primary: rewind or rebuild it")]
+    #[error("it has forked, and was ahead of the primary: dump it, then rewind or rebuild it")]
     WasAhead,
     #[error("its table `settings` is locked")]
     RecordLocked,
     /// The replica's record differs from the primary's, and has this number, which is at least as high.
-    #[error("it has forked from the primary, and has another timeline {timeline}: rewind or rebuild it")]
+    #[error("it has forked from the primary, and has another timeline {timeline}: dump it, then rewind or rebuild it")]
     Forked { timeline: u32 },
     /// The replica's record is below the primary's, which has this number.
     #[error(
-        "it hasn't replayed the beginning of timeline {timeline}: unless it only lags, point it at the primary, and \
-         rewind or rebuild it if it has forked"
+        "it hasn't replayed the beginning of timeline {timeline}: unless it only lags, point it at the primary; if it has \
+         forked, dump it, then rewind or rebuild it"
     )]
     OlderRecord { timeline: u32 },
     #[error("it follows timeline {followed}, and the primary is on {timeline}")]

@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use sqlx::{PgConnection, Row as _};
+use stint_model::health::database::LossyFailover;
 
-use super::restores;
 use super::succession::Recorded;
+use super::{lossy_failover, restores};
 use crate::postgres::connection::{code, fetch_unless_locked};
 
 /// How many link keys are skipped after each promotion of a replica: more than a lagging replica may have missed.
@@ -27,11 +28,12 @@ const LOCK: &str = "SET LOCAL lock_timeout = '4s'; SELECT pg_advisory_xact_lock(
 pub(in crate::postgres) const READ_RECORD: &str = "SELECT value FROM settings WHERE name = 'timeline'";
 
 /// Selects a [`Record`]. It includes the timeline in `lanes`, because older releases record it only there. `$1` is
-/// [`restores::SETTING`].
+/// [`restores::SETTING`], and `$2` is [`lossy_failover::SETTING`].
 const READ: &str = concat!(
     "SELECT (SELECT value FROM settings WHERE name = 'code_key') AS code_key,
             (SELECT value FROM settings WHERE name = 'system_identifier') AS required_system,
             (SELECT value FROM settings WHERE name = 'timeline') AS timeline,
+            (SELECT value FROM settings WHERE name = $2) AS lossy_failover,
             (SELECT max(timeline) FROM lanes WHERE lane IN (1, 2)) AS lanes_timeline,
             EXISTS (SELECT FROM lanes) AS has_lanes,
             (SELECT split_part(value, ' ', 1) FROM settings WHERE name = $1) <> ",
@@ -67,6 +69,7 @@ pub(super) struct Record {
     pub(super) required_system: Option<String>,
     was_moved: Option<bool>,
     timeline: Option<String>,
+    lossy_failover: Option<String>,
     lanes_timeline: Option<i32>,
     has_lanes: bool,
 }
@@ -112,7 +115,12 @@ impl Record {
         if !has_schema {
             return Ok(None);
         }
-        sqlx::query_as(READ).persistent(false).bind(restores::SETTING).fetch_optional(transaction).await
+        let read = sqlx::query_as(READ).persistent(false).bind(restores::SETTING).bind(lossy_failover::SETTING);
+        read.fetch_optional(transaction).await
+    }
+
+    pub(super) fn lossy_failover(&self) -> Option<LossyFailover> {
+        lossy_failover::parse(self.lossy_failover.as_deref()?)
     }
 
     pub(super) fn timeline_record(&self) -> TimelineRecord {

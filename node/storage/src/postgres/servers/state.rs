@@ -6,7 +6,8 @@
 
 use std::time::Duration;
 
-use stint_model::health::database::WriteBlocker;
+use stint_model::health::database::{LossyFailover, WriteBlocker};
+use stint_model::values::timestamp::UnixMs;
 use stint_telemetry::failing::FailureTracker;
 use tokio::time::Instant;
 
@@ -54,7 +55,9 @@ pub(super) struct State {
     /// primary now.
     pub(super) allowance: Option<Allowance>,
     /// Whether the primary's commits waited for a replica at its last successful check.
-    pub(super) was_synchronous: Option<bool>,
+    was_synchronous: Option<bool>,
+    /// The last failover that may have lost changes, as the primary's database records it.
+    pub(super) lossy_failover: Option<LossyFailover>,
     pub(super) history: History,
     /// When the primary's clock was last read, and its reading in Unix milliseconds.
     clock: Option<(Instant, u64)>,
@@ -108,6 +111,16 @@ impl State {
     pub(super) fn database_ms(&self) -> Option<u64> {
         let (told_at, unix_ms) = self.clock?;
         Some(unix_ms + u64::try_from(told_at.elapsed().as_millis()).ok()?)
+    }
+
+    /// Whether commits waited for a replica when the primary last answered. If it never has, the servers' settings say.
+    pub(super) fn is_synchronous(&self) -> bool {
+        self.was_synchronous.unwrap_or_else(|| self.seen.iter().any(|seen| seen.commits() != Commits::Local))
+    }
+
+    pub(super) fn recent_lossy_failover(&self) -> Option<LossyFailover> {
+        let now = UnixMs::from_clock(self.database_ms()?);
+        self.lossy_failover.filter(|failover| failover.is_reported_at(now))
     }
 
     /// Uses a server for reads until it can be written to.

@@ -80,9 +80,8 @@ impl Servers {
                 .map(|detail| WriteBlocker { cause, detail })
                 .or_else(|| self.write_blocker_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
-            is_synchronous: state
-                .was_synchronous
-                .unwrap_or_else(|| state.seen.iter().any(|seen| seen.commits() != Commits::Local)),
+            is_synchronous: state.is_synchronous(),
+            lossy_failover: state.recent_lossy_failover(),
             clock_offset_ms: check.and(state.database_ms()).and_then(|ms| clock.unix_ms().checked_signed_diff(ms)),
             warnings,
             old_snapshot: check.and_then(|check| check.old_snapshot.clone()),

@@ -172,6 +172,13 @@ impl Claim<'_> {
         if is_usable { Ok(Succession::Continues) } else { Err(Outdated::NotAdopted { timeline, newest }) }
     }
 
+    /// Whether the data moves to `timeline` by a promotion. A node that hasn't used a primary yet can only tell if no
+    /// other node has recorded that timeline before it.
+    pub(super) fn is_failover_to(&self, timeline: u32) -> bool {
+        let before = self.used.map_or(self.recorded.timeline, |used| used.timeline);
+        (1..timeline).contains(&before) && era(before) == era(timeline)
+    }
+
     /// Whether the server lacks data that was written under its timeline number. Nodes record a timeline in the
     /// database before they announce it, so a server that doesn't have the record has another history.
     fn has_diverged(&self) -> bool {
