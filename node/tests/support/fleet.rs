@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Client, Cluster, Postgres, Program, Redis, TcpProxy, TestNode, eventually};
 
 /// 32 hex digits, the same on every node.
-const CODE_KEY: &str = "000102030405060708090a0b0c0d0e0f";
+pub(crate) const CODE_KEY: &str = "000102030405060708090a0b0c0d0e0f";
 
 /// The running processes of a fleet.
 pub(crate) struct Fleet {

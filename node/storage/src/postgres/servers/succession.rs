@@ -104,11 +104,10 @@ pub(super) enum Outdated {
     )]
     Empty,
     #[error(
-        "it is a new server or a copy (its timeline is {timeline}, and that of the nodes is {newest}): check DATABASE_URL; if \
-         this server replaces the old one, start one node once with --adopt-database, or with --repair-ids if IDs may \
-         have been lost"
+        "it is a new server or a copy of the database: check DATABASE_URL; if it replaces the old one, start one node \
+         once with --adopt-database, or with --repair-ids if IDs may have been lost"
     )]
-    NotAdopted { timeline: u32, newest: u32 },
+    NotAdopted,
 }
 
 /// The era of a timeline: a number that rises each time another database server is adopted.
@@ -165,11 +164,10 @@ impl Claim<'_> {
                 timeline >= newest && (era(timeline) == era(newest) || self.adopts != Adopts::Nothing)
             }
             Origin::New if self.adopts == Adopts::Copy => return Err(Outdated::Empty),
-            // Until an operator first replaces the database explicitly, a copy on the current timeline is accepted.
-            // Restore scripts rely on this, because older versions have no `--adopt-database`.
-            Origin::Copy | Origin::New => timeline == newest && era(newest) == 0,
+            // Even on the highest timeline, it may run beside the original, and the nodes would write to both.
+            Origin::Copy | Origin::New => false,
         };
-        if is_usable { Ok(Succession::Continues) } else { Err(Outdated::NotAdopted { timeline, newest }) }
+        if is_usable { Ok(Succession::Continues) } else { Err(Outdated::NotAdopted) }
     }
 
     /// Whether the data moves to `timeline` by a promotion. A node that hasn't used a primary yet can only tell if no

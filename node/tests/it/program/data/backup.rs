@@ -104,8 +104,9 @@ async fn stop_nodes(fleet: &mut Fleet) {
     }
 }
 
+/// Starts the first node after a restore.
 async fn start_node(fleet: &mut Fleet, source: &str) {
-    let node = fleet.serve(9, &[("STINT_IDS__SOURCE", source)]).await;
+    let node = fleet.serve_with(&["--adopt-database"], 9, &[("STINT_IDS__SOURCE", source)]).await;
     fleet.nodes.push(node);
     fleet.all_ready().await;
 }

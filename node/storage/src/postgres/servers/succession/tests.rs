@@ -31,25 +31,23 @@ fn a_promoted_replica_continues_and_an_old_primary_never_does() {
 }
 
 #[test]
-fn only_an_operator_lets_a_copy_change_the_timeline_of_other_nodes() {
+fn only_an_operator_lets_nodes_use_a_copy() {
     for data in [&copy(2), &Recorded::default()] {
-        for timeline in [1, 9] {
-            assert_eq!(claim(timeline, data, 3).judge(), Err(Outdated::NotAdopted { timeline, newest: 3 }));
+        for timeline in [1, 3, 9] {
+            assert_eq!(claim(timeline, data, 3).judge(), Err(Outdated::NotAdopted));
             assert_eq!(with_repair(claim(timeline, data, 3)), Ok(Succession::Adopted(ERA)));
         }
-        assert_eq!(claim(3, data, 3).judge(), Ok(Succession::Continues), "it changes nothing for the others");
     }
     assert_eq!(with_repair(claim(1, &original(3), 3)), Ok(Succession::Adopted(ERA)), "its timeline has fallen");
     let adopted_elsewhere = original(ERA + 1);
-    assert_eq!(claim(1, &adopted_elsewhere, 3).judge(), Err(Outdated::NotAdopted { timeline: ERA + 1, newest: 3 }));
+    assert_eq!(claim(1, &adopted_elsewhere, 3).judge(), Err(Outdated::NotAdopted));
     assert_eq!(with_repair(claim(1, &adopted_elsewhere, 3)), Ok(Succession::Continues), "a second attempt");
     assert_eq!(with_repair(claim(1, &copy(ERA + 1), 3)), Ok(Succession::Adopted(2 * ERA)));
 }
 
 #[test]
 fn after_the_first_adoption_no_copy_is_used_without_another() {
-    let refused = Outdated::NotAdopted { timeline: ERA + 1, newest: ERA + 1 };
-    assert_eq!(claim(1, &copy(ERA + 1), ERA + 1).judge(), Err(refused));
+    assert_eq!(claim(1, &copy(ERA + 1), ERA + 1).judge(), Err(Outdated::NotAdopted));
 }
 
 #[test]

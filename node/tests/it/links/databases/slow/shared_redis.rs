@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::support::fleet::{Fleet, create, followed, ready};
-use crate::support::{Program, eventually, shell};
+use crate::support::fleet::{CODE_KEY, Fleet, create, followed, ready};
+use crate::support::{Cluster, Program, eventually, shell};
 
 const SOURCE: (&str, &str) = ("STINT_IDS__SOURCE", "postgres");
 
@@ -17,7 +17,11 @@ async fn database(fleet: &Fleet, name: &str, command: &str) -> String {
 }
 
 async fn serve(fleet: &Fleet, number: u64, settings: &[(&str, &str)]) -> Program {
-    let node = fleet.serve(number, &[&[SOURCE], settings].concat()).await;
+    trusting(fleet.serve(number, &[&[SOURCE], settings].concat()).await).await
+}
+
+/// Waits until the node is ready, and uses Redis.
+async fn trusting(node: Program) -> Program {
     ready(&node).await;
     let admin = node.admin_client();
     eventually("trust in Redis", || async { admin.sample("stint_cache_trusted").await == Some(1) }).await;
@@ -58,16 +62,19 @@ async fn each_deployment_counts_its_own_clicks_also_after_redis_got_another_owne
 }
 
 #[tokio::test]
-async fn staging_with_the_code_key_of_production_does_not_change_its_links() {
+async fn staging_with_the_code_key_of_production_and_its_own_allocators_does_not_change_its_links() {
     let fleet = Fleet::small(1).await;
     let code = create(&fleet.client(0), "https://example.com/production").await;
     let copies = [("empty", "stint migrate"), ("dumped", r#"pg_dump "$PRODUCTION" | psql -q "$DATABASE_URL""#)];
     for (number, (name, command)) in (2..).zip(copies) {
-        let staging = serve(&fleet, number, &[("DATABASE_URL", &database(&fleet, name, command).await)]).await;
+        let (url, redis) = (database(&fleet, name, command).await, fleet.redis.url());
+        let settings = [SOURCE, ("DATABASE_URL", &url), ("REDIS_URL", &redis), ("STINT_CODE_KEY", CODE_KEY)];
+        let allocators = Cluster::of(1).start_all().await;
+        let staging = trusting(allocators.serve_links_with(&[], number, &settings).await).await;
         staging.client().try_create(&json!({ "alias": code, "url": "https://example.com/" })).await;
         let change = json!({ "url": "https://example.com/staging" });
         assert_eq!(staging.client().patch(&format!("/api/v1/links/{code}"), &change).await.status, 200);
-        let reader = serve(&fleet, number + 10, &[("DATABASE_URL", &fleet.primary.url(name))]).await;
+        let reader = trusting(allocators.serve_links_with(&[], number + 10, &settings).await).await;
         assert_eq!(followed(&reader.client(), &code).await, "https://example.com/staging");
         let production = serve(&fleet, number + 20, &[]).await;
         assert_eq!(followed(&production.client(), &code).await, "https://example.com/production", "{name}");

@@ -4,6 +4,7 @@
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::support::connecting::migrate;
 use crate::support::fleet::{
     Fleet, FleetOptions, create, create_eventually, database_through, database_url, followed, ready, reports,
 };
@@ -109,6 +110,25 @@ async fn the_documented_steps_move_the_database_by_logical_replication_and_back(
         assert_eq!(changed.status, 200, "{}", changed.text());
         repairing.kill().await;
     }
+}
+
+#[tokio::test]
+async fn a_starting_node_refuses_a_restored_dump_and_an_empty_database_beside_production() {
+    let fleet = fleet("postgres", 0).await;
+    let first = node(&fleet, 1, "postgres", &fleet.database_url(), &[]).await;
+    new_link(&first).await;
+    let staging = Postgres::start();
+    let (copy, empty) = (staging.url("copy"), staging.url("empty"));
+    staging.execute("CREATE DATABASE copy");
+    staging.execute("CREATE DATABASE empty");
+    shell(&format!("pg_dump {} | psql -Xq {copy}", fleet.primary.url("stint")), &staging.data(), &[]).await;
+    migrate(&empty, &[]).await;
+    for (number, url) in [(2, copy), (3, empty)] {
+        let mistaken = node(&fleet, number, "postgres", &url, &[]).await;
+        reports(&mistaken, "it is a new server or a copy").await;
+        assert_eq!(mistaken.client().try_create(&json!({ "url": "https://example.com/" })).await.status, 503);
+    }
+    new_link(&first).await;
 }
 
 #[tokio::test]

@@ -91,7 +91,8 @@ async fn open_fleet(release: &Path) {
     let ahead = crate::support::faketime::fixed("+60");
     let check_node = async |(number, source)| {
         let settings = [&settings[..], if source == "snowflake" { &ahead[..] } else { &[] }].concat();
-        let node = cluster.serve_links_with(&["--ids", source], number, &settings).await;
+        let adopts: &[&str] = if number == 1 { &["--adopt-database"] } else { &[] };
+        let node = cluster.serve_links_with(&[&["--ids", source], adopts].concat(), number, &settings).await;
         ready(&node).await;
         if number == 1 {
             let answers = answers(&release.join("fleet.json.gz"));
