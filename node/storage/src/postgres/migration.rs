@@ -7,7 +7,7 @@ use sqlx::Connection as _;
 
 use super::connection::code;
 use super::schema::{
-    READING, SchemaError, explain, exposure, fitting, incomplete, narrow_encoding, newest, tables_elsewhere,
+    READING, SchemaError, explain, exposure, faults, fitting, incomplete, narrow_encoding, newest, tables_elsewhere,
 };
 use super::servers::{ProbeError, Writable, connect_writable};
 use crate::migrations;
@@ -73,7 +73,12 @@ pub async fn migrate_primary(urls: &[&str], say: &(dyn Fn(&str) + Sync)) -> Resu
     }
     let now = fitting(&mut connection, &server).await?;
     warnings.extend(exposure(&mut connection).await.map(|warning| warning.to_string()));
-    warnings.extend(incomplete(&mut connection).await.iter().flatten().map(ToString::to_string));
+    let faults = faults(&mut connection).await.unwrap_or_default();
+    // A rollout must stop here, while the old nodes still run.
+    if let Some(fault) = faults.fatal.into_iter().next() {
+        return Err(SchemaError::Incomplete(fault).into());
+    }
+    warnings.extend(faults.others.iter().map(ToString::to_string));
     // An error while closing doesn't matter, because everything is done.
     drop(connection.close().await);
     Ok(MigrateReport { server, before: newest(&before), now: newest(&now).unwrap_or_default(), warnings })

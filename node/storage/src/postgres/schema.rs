@@ -45,6 +45,9 @@ pub enum SchemaError {
     },
     #[error("{0}")]
     Encoding(Warning),
+    /// A trigger or a unique index is missing or doesn't work.
+    #[error("{0}")]
+    Incomplete(Warning),
     /// There is no schema yet.
     #[error("the database {server} has no schema yet: run `stint migrate`")]
     Missing { server: String },

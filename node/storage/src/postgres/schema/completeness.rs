@@ -15,8 +15,6 @@ use crate::postgres::connection::fetch_unless_locked;
 
 /// How many objects of each kind a warning names.
 const MAX_NAMED: usize = 20;
-/// Without this index, a node can't record the primary's timeline, and so doesn't use it.
-const VITAL: &str = "settings_pkey";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -43,8 +41,8 @@ struct Object {
 /// What is wrong with a database, as warnings with their cures.
 #[derive(Debug, Default)]
 pub(in crate::postgres) struct Faults {
-    /// The one that makes the database unusable.
-    pub(in crate::postgres) fatal: Option<Warning>,
+    /// Those with which no node may start.
+    pub(in crate::postgres) fatal: Vec<Warning>,
     pub(in crate::postgres) others: Vec<Warning>,
 }
 
@@ -57,6 +55,18 @@ static EXPECTED: LazyLock<BTreeMap<Object, i64>> = LazyLock::new(|| {
         }
     }
     expected
+});
+
+/// The triggers and the unique indexes. Without one of them, nothing has to fail: a blocked domain would still redirect,
+/// or two teams would get the same alias. Other indexes only make statements faster.
+static VITAL: LazyLock<BTreeSet<Object>> = LazyLock::new(|| {
+    let mut vital = BTreeSet::new();
+    for (_, statement) in statements() {
+        if !statement.trim_start().starts_with("CREATE INDEX") {
+            vital.extend(created_by(&statement).into_iter().filter(|object| object.kind != Kind::ForeignKey));
+        }
+    }
+    vital
 });
 
 /// The statements of all migrations, without comments, each with its version.
@@ -103,7 +113,7 @@ fn referring_column(line: &str) -> Option<&str> {
     line.split_once("REFERENCES")?.0.rsplit("COLUMN").next()?.split_whitespace().next()
 }
 
-/// All [`faults`], the fatal one first.
+/// All [`faults`], the fatal ones first.
 pub(in crate::postgres) async fn incomplete(connection: &mut PgConnection) -> sqlx::Result<Vec<Warning>> {
     let Faults { fatal, others } = faults(connection).await?;
     Ok(fatal.into_iter().chain(others).collect())
@@ -115,21 +125,23 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
     let (version, found) = read(connection).await?;
     // A newer release may have dropped something.
     let expected = EXPECTED.iter().filter(|(_, since)| (**since..=newest_known()).contains(&version));
-    let faulty = expected.map(|(object, _)| object).filter(|object| found.get(object) != Some(&true));
-    let (broken, mut missing): (Vec<_>, Vec<_>) = faulty.partition(|object| found.contains_key(object));
+    let unusable = expected.map(|(object, _)| object).filter(|object| found.get(object) != Some(&true));
+    let (broken, mut missing): (Vec<_>, Vec<_>) = unusable.partition(|object| found.contains_key(object));
     let renamed = find_renamed(connection, version, &missing).await?;
     missing.retain(|object| !renamed.contains_key(object));
-    let mut fatal = None;
-    let mut warnings = Vec::new();
-    if missing.iter().any(|object| object.name == VITAL) {
-        fatal = Some(lacks("no node can start", &missing));
-    } else if !missing.is_empty() {
-        warnings.push(lacks("some features will fail", &missing));
+    let mut faults = Faults::default();
+    if !missing.is_empty() {
+        faults.add(
+            missing.iter().any(|object| VITAL.contains(object)),
+            &format!("the database lacks {}", describe(&missing, [""; 3])),
+            "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
+             restore\" in docs/running/backup.md",
+        );
     }
     if !renamed.is_empty() {
         let objects: Vec<_> = renamed.keys().copied().collect();
         let cures: Vec<_> = renamed.iter().map(|(object, other)| object.take_over(other)).collect();
-        warnings.push(Warning::new(
+        faults.others.push(Warning::new(
             format!(
                 "a later migration may fail, because the database has {}",
                 describe(&objects, ["", "renamed ", ""])
@@ -139,34 +151,35 @@ pub(in crate::postgres) async fn faults(connection: &mut PgConnection) -> sqlx::
     }
     if !broken.is_empty() {
         let cures: Vec<_> = broken.iter().map(|object| object.repair()).collect();
-        warnings.push(Warning::urgent(
-            format!(
-                "some features will fail, because the database has {}",
-                describe(&broken, ["disabled ", "invalid ", ""])
-            ),
-            format!(
+        faults.add(
+            broken.iter().any(|object| VITAL.contains(object)),
+            &format!("the database has {}", describe(&broken, ["disabled ", "invalid ", ""])),
+            &format!(
                 "run `{}` as the owner of the tables, then see \"After an interrupted restore\" in \
                  docs/running/backup.md",
                 cures.join(" ")
             ),
-        ));
+        );
     }
     let as_replica = "SELECT 1 WHERE current_setting('session_replication_role') = 'replica'";
     if !fetch_unless_locked(connection, as_replica).await?.is_empty() {
-        warnings.push(Warning::urgent(
-            "some features will fail, because session_replication_role = replica turns all triggers off",
+        faults.add(
+            true,
+            "session_replication_role = replica turns all triggers off",
             "reset that parameter for Stint's role and database, and restart the nodes",
-        ));
+        );
     }
-    Ok(Faults { fatal, others: warnings })
+    Ok(faults)
 }
 
-fn lacks(effect: &str, missing: &[&Object]) -> Warning {
-    Warning::urgent(
-        format!("{effect}, because the database lacks {}", describe(missing, [""; 3])),
-        "if a restore was interrupted, restore the dump again; to keep newer data, see \"After an interrupted \
-         restore\" in docs/running/backup.md",
-    )
+impl Faults {
+    fn add(&mut self, is_fatal: bool, cause: &str, remedy: &str) {
+        if is_fatal {
+            self.fatal.push(Warning::urgent(format!("no node can start, because {cause}"), remedy));
+        } else {
+            self.others.push(Warning::urgent(format!("some features will fail, because {cause}"), remedy));
+        }
+    }
 }
 
 /// The missing indexes that exist under another name, each with the index that takes its place.
@@ -297,6 +310,11 @@ mod tests {
         let (_, found) = read(&mut connection).await.unwrap();
         assert_eq!(found.keys().collect::<Vec<_>>(), EXPECTED.keys().collect::<Vec<_>>());
         assert!(found.len() > 70);
+
+        let unique = "SELECT count(*) FROM pg_index JOIN pg_stat_user_tables ON relid = indrelid
+                      WHERE indisunique AND relname <> '_sqlx_migrations'";
+        let unique: i64 = sqlx::query_scalar(unique).fetch_one(&mut connection).await.unwrap();
+        assert_eq!(VITAL.iter().filter(|object| object.kind == Kind::Index).count(), usize::try_from(unique).unwrap());
     }
 
     #[tokio::test]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use sqlx::{Connection, PgConnection};
 use stint_model::health::database::{Cause, LossyFailover, WriteBlocker};
+use stint_model::health::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::timeline::TimelineRegister;
 use tokio::time::{sleep, timeout};
@@ -23,6 +24,7 @@ use super::succession::{Adopts, Claim, Origin, Outdated, Recorded, Succession, U
 use super::tracker::Tracker;
 use crate::postgres::connection::{code, lacks_connections};
 use crate::postgres::refusal::is_permanent;
+use crate::postgres::schema::faults;
 
 /// The timeout for the timeline register (the allocators or Redis). It is longer than the retries of their clients
 /// take.
@@ -52,6 +54,8 @@ enum Refusal {
     Changed,
     #[error("it has no schema yet: run `stint migrate`")]
     NoSchema,
+    #[error("{0}")]
+    Incomplete(Warning),
     #[error("`stint move` has not finished: wait for it, or run it again")]
     Moving,
     #[error("its database was used with another code key")]
@@ -85,9 +89,12 @@ impl Refusal {
             Self::Recording(error) if is_permanent(error) => Cause::Rejected,
             Self::Changed | Self::Diverged | Self::Recording(_) | Self::RecordingTooSlow => Cause::Starting,
             Self::Outdated(Outdated::Old { .. }) => Cause::Replaced,
-            Self::NoSchema | Self::Moving | Self::OtherCodeKey | Self::OtherSystem { .. } | Self::Outdated(_) => {
-                Cause::Rejected
-            }
+            Self::NoSchema
+            | Self::Incomplete(_)
+            | Self::Moving
+            | Self::OtherCodeKey
+            | Self::OtherSystem { .. }
+            | Self::Outdated(_) => Cause::Rejected,
         }
     }
 }
@@ -221,6 +228,12 @@ impl Chooser<'_> {
         let mut transaction = connection.begin().await?;
         let found = self.look(&mut transaction, lineage).await?;
         transaction.commit().await?;
+        // The check at the node's start has missed this if the server was down then, as it may be during a restore.
+        if self.used.is_none()
+            && let Some(fault) = faults(&mut connection).await.unwrap_or_default().fatal.into_iter().next()
+        {
+            return Err(Refusal::Incomplete(fault));
+        }
         Ok((connection, found))
     }
 
@@ -360,11 +373,12 @@ impl Chooser<'_> {
             Refusal::NoSchema | Refusal::OtherCodeKey if self.used.is_none() => state.set_pending(candidate),
             Refusal::NoSchema
             | Refusal::OtherCodeKey
-            | Refusal::Outdated(Outdated::Replaced | Outdated::Empty | Outdated::NotAdopted { .. }) => {
+            | Refusal::Outdated(Outdated::Replaced | Outdated::Empty | Outdated::NotAdopted) => {
                 state.note_foreign(candidate.1.system);
             }
             Refusal::Diverged => self.diverged = Some(candidate),
             Refusal::Changed
+            | Refusal::Incomplete(_)
             | Refusal::Moving
             | Refusal::OtherSystem { .. }
             | Refusal::Outdated(Outdated::Old { .. }) => {}

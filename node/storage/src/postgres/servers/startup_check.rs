@@ -75,7 +75,7 @@ async fn check_tables(
     if server.may_be_primary {
         warnings.extend(lacking(connection).await);
         let faults = faults(connection).await.unwrap_or_default();
-        if let Some(Warning { problem, remedy, .. }) = faults.fatal {
+        if let Some(Warning { problem, remedy, .. }) = faults.fatal.into_iter().next() {
             return Err(ProbeError::refused(&server.name, problem, remedy));
         }
         warnings.extend(faults.others);
