@@ -22,7 +22,7 @@ pub struct LastCleanup(Arc<AtomicU64>);
 
 impl LastCleanup {
     /// A clock that is more days ahead of the last clean-up isn't believed.
-    pub const MAX_JUMP_DAYS: u64 = 90;
+    const MAX_JUMP_DAYS: u64 = 2;
 
     pub fn new(unix_ms: u64) -> Self {
         Self(Arc::new(unix_ms.into()))

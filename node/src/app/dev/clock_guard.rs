@@ -1,6 +1,6 @@
 //! Keeps a wrong clock from erasing the bin and the statistics.
 //!
-//! A machine that boots with a date years ahead would find that everything has expired. But Stint may just as well have
+//! A machine that boots with a date weeks ahead would find that everything has expired. But Stint may just as well have
 //! been off for that long, and nothing here can tell. So after a long jump, clean-ups stay at their last time until Stint
 //! has run for a day, which leaves time to correct the clock. That day is counted by the monotonic clock, and saved.
 
@@ -18,6 +18,8 @@ use tokio::sync::watch;
 
 /// How long Stint must run after a jump before it believes the clock.
 const BELIEVED_AFTER: Duration = Duration::from_hours(24);
+/// A shorter gap gets no warning, because a laptop is often off for some days.
+const WARNED_AFTER_DAYS: u64 = 14;
 const TICK: Duration = Duration::from_mins(1);
 /// Without a jump, the file is written only this often.
 const SAVED_EVERY_MS: u64 = 3_600_000;
@@ -70,13 +72,14 @@ impl ClockGuard {
     fn advance(&mut self, elapsed: Duration) {
         let now = self.clock.unix_ms();
         self.doubted_for = self.doubted_for.saturating_add(elapsed);
+        let is_gap_long = now.saturating_sub(self.last_cleanup.get()) >= WARNED_AFTER_DAYS * 86_400_000;
         if !self.last_cleanup.doubts(now) || self.doubted_for >= BELIEVED_AFTER {
             self.last_cleanup.set(now);
             self.doubted_for = Duration::ZERO;
             self.warnings.send_replace(Vec::new());
-        } else if self.warnings.borrow().is_empty() {
+        } else if is_gap_long && self.warnings.borrow().is_empty() {
             let warning = Warning::new(
-                format!("the clock is over {} days past the last clean-up", LastCleanup::MAX_JUMP_DAYS),
+                format!("the clock is over {WARNED_AFTER_DAYS} days past the last clean-up"),
                 "correct the clock if it is wrong; the bin and old statistics are kept until Stint has run for 24 hours",
             );
             tracing::warn!("{warning}");
@@ -123,13 +126,16 @@ mod tests {
             (retention.stamp().since(retention.agreed().unwrap()), !guard.warnings().borrow().is_empty())
         };
         assert_eq!(run(0).await, (Duration::ZERO, false));
-        clock.advance(90 * DAY);
-        assert_eq!(run(30).await, (Duration::ZERO, false));
-        clock.advance(91 * DAY);
-        assert_eq!(run(12).await, (91 * DAY, true));
-        assert_eq!(run(11).await, (91 * DAY, true));
+        clock.advance(2 * DAY);
         assert_eq!(run(1).await, (Duration::ZERO, false));
-        clock.advance(91 * DAY);
-        assert_eq!(run(23).await, (91 * DAY, true), "each jump gets its own day");
+        clock.advance(13 * DAY);
+        assert_eq!(run(1).await, (13 * DAY, false));
+        assert_eq!(run(23).await, (Duration::ZERO, false));
+        clock.advance(14 * DAY);
+        assert_eq!(run(12).await, (14 * DAY, true));
+        assert_eq!(run(11).await, (14 * DAY, true));
+        assert_eq!(run(1).await, (Duration::ZERO, false));
+        clock.advance(14 * DAY);
+        assert_eq!(run(23).await, (14 * DAY, true), "each jump gets its own day");
     }
 }

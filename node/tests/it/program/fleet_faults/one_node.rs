@@ -59,7 +59,7 @@ async fn stint_dev_keeps_its_bin_for_a_day_after_the_clock_has_jumped() {
     node.client().create(&json!({ "url": "https://example.com/", "alias": "in-bin" })).await;
     assert!(node.client().post("/api/v1/links/in-bin/bin", &json!({})).await.status.is_success());
     node.terminate().await;
-    for offset in ["+800d", "+0"] {
+    for offset in ["+45d", "+800d", "+0"] {
         let node = start(offset).await;
         let is_warned = node.client().get("/api/v1/diagnosis").await.text().contains("past the last clean-up");
         assert_eq!((is_in_bin(&node).await, is_warned), (true, offset != "+0"), "{offset}");
