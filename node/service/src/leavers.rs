@@ -4,17 +4,22 @@
 //! **Invariant: the sender sees and revokes only what they could revoke elsewhere too.** For a team admin, that is what
 //! belongs to their team. The one exception: a person's `admin` keys are revoked with their last role, because the
 //! person could use them to undo the removal.
+//!
+//! **Invariant: nobody is removed or demoted while the fate of one of their keys is open.** No default is safe: the
+//! person may still know a key that is kept, and production may use one that they have only rotated.
 
 use std::collections::HashSet;
 
+use stint_model::access::Scope;
 use stint_model::access::permit::{ManageTeam, Permit};
-use stint_model::access::person::{Person, PersonId};
+use stint_model::access::person::{Person, PersonId, Rank};
 use stint_model::access::ports::key_store::KeyRecord;
 use stint_model::access::ports::people_store::Invitation;
 use stint_model::links::ports::shared_stats::{About, Shareable};
 use stint_model::ports::store_error::StoreError;
 
 use crate::access::keys::ManageKeys;
+use crate::access::keys::of_teams::{ALL_KEYS, are_for_links};
 use crate::access::people::members::{Intent, Member, Removal};
 use crate::access::people::{ManagePeople, PeopleError};
 use crate::links::stats::shared::{ShareStats, Shown};
@@ -54,6 +59,25 @@ pub struct Footprint {
     pub is_cut: bool,
 }
 
+/// What the sender has chosen, by [`Access::id`].
+#[derive(Clone, Debug, Default)]
+pub struct Choices {
+    pub end: HashSet<String>,
+    /// The API keys that are to keep working.
+    pub keep: HashSet<String>,
+    /// Whether all API keys end that aren't in `keep`, also those that didn't fit into the list.
+    pub ends_other_keys: bool,
+}
+
+/// The result of an attempt to change a person's rank.
+#[derive(Clone, Debug)]
+pub enum RankChange {
+    /// The rank was changed, and so many keys were revoked: chosen ones, and those with the scope `admin`.
+    Done { person: Person, chosen_keys: usize, admin_keys: usize },
+    /// Nothing was changed. The person could no longer make these keys, and at least one still needs a choice.
+    Undecided(Person, Vec<KeyRecord>),
+}
+
 /// The result of revoking a person's access.
 #[derive(Clone, Debug)]
 pub struct Ended {
@@ -70,16 +94,60 @@ impl Access {
     pub fn id(&self) -> String {
         match self {
             Self::Account(person) => format!("account-{}", person.id.0),
-            Self::Key(key) => format!("key-{}", key.id),
+            Self::Key(key) => key_id(key),
             Self::Invitation(invitation) => format!("invitation-{}", hex::encode(&invitation.hash[..8])),
             Self::Share(what, _) => format!("share-{}", what.subject().number()),
         }
     }
 }
 
+/// The [`Access::id`] of a key.
+pub fn key_id(key: &KeyRecord) -> String {
+    format!("key-{}", key.id)
+}
+
+/// Whether a key needs no choice, because it is revoked anyway when `person` stops being an operator.
+pub fn ends_with(key: &KeyRecord, person: PersonId) -> bool {
+    key.made_by == Some(person) && key.scopes.allow(Scope::Admin)
+}
+
+impl Choices {
+    fn ends(&self, access: &Access) -> bool {
+        match access {
+            Access::Key(key) => self.ends_key(key),
+            _ => self.end.contains(&access.id()),
+        }
+    }
+
+    fn ends_key(&self, key: &KeyRecord) -> bool {
+        let id = key_id(key);
+        self.end.contains(&id) || (self.ends_other_keys && !self.keep.contains(&id))
+    }
+
+    fn leaves_open(&self, key: &KeyRecord) -> bool {
+        !self.ends_key(key) && !self.keep.contains(&key_id(key))
+    }
+}
+
+/// Whether a person could make this key, if they had `rank` in the sender's team.
+fn could_make(key: &KeyRecord, person: &Person, rank: Option<Rank>, by: &Permit<ManageTeam>) -> bool {
+    let rank_in_its_team =
+        if key.owner == by.caller.owner { rank } else { person.role_in(key.owner).map(Rank::Member) };
+    rank == Some(Rank::Operator) || (rank_in_its_team == Some(Rank::TEAM_ADMIN) && are_for_links(key.scopes))
+}
+
 impl Leavers<'_> {
     /// A person, and their access as far as the sender may end it.
     pub async fn footprint(&self, by: &Permit<ManageTeam>, id: PersonId) -> Result<Footprint, PeopleError> {
+        self.footprint_with(by, id, MAX_LISTED).await
+    }
+
+    async fn footprint_with(
+        &self,
+        by: &Permit<ManageTeam>,
+        id: PersonId,
+        max_keys: usize,
+    ) -> Result<Footprint, PeopleError> {
         let member = self.people.member(by, id).await?;
         let mut footprint = Footprint { member, access: Vec::new(), is_cut: false };
         if !footprint.member.may_change {
@@ -94,12 +162,39 @@ impl Leavers<'_> {
             }
         }
         for maker in makers {
-            self.add_made(by, maker, &mut footprint).await?;
+            self.add_made(by, maker, max_keys, &mut footprint).await?;
         }
         Ok(footprint)
     }
 
-    /// Revokes the access with the `chosen` IDs, and then removes the person if there is a `removal`.
+    /// Changes a person's rank in the sender's team, after revoking the chosen keys of those that they could no longer
+    /// make.
+    pub async fn set_rank(
+        &self,
+        by: &Permit<ManageTeam>,
+        id: PersonId,
+        rank: Rank,
+        choices: &Choices,
+        intent: Intent<'_>,
+    ) -> Result<RankChange, PeopleError> {
+        let member = self.people.member(by, id).await?;
+        member.check_rank(by, rank, intent)?;
+        let person = member.person;
+        let mut keys = self.keys.made_by(by, id, ALL_KEYS).await?;
+        keys.retain(|key| could_make(key, &person, member.rank, by) && !could_make(key, &person, Some(rank), by));
+        keys.retain(|key| !ends_with(key, id));
+        if keys.iter().any(|key| choices.leaves_open(key)) {
+            return Ok(RankChange::Undecided(person, keys));
+        }
+        keys.retain(|key| choices.ends_key(key));
+        for key in &keys {
+            self.keys.revoke_as(by, key.id).await?;
+        }
+        let admin_keys = self.people.set_rank(by, &person, rank).await?;
+        Ok(RankChange::Done { person, chosen_keys: keys.len(), admin_keys })
+    }
+
+    /// Revokes the chosen access, and then removes the person if there is a `removal`.
     ///
     /// # Errors
     /// [`PeopleError`]. Nothing was revoked, unless the store failed. The person is removed last, so that after a
@@ -108,16 +203,19 @@ impl Leavers<'_> {
         &self,
         by: &Permit<ManageTeam>,
         id: PersonId,
-        chosen: &[String],
+        choices: &Choices,
         removal: Option<Removal>,
         intent: Intent<'_>,
     ) -> Result<Ended, PeopleError> {
-        let mut left = self.footprint(by, id).await?;
+        let mut left = self.footprint_with(by, id, ALL_KEYS).await?;
         if let Some(removal) = removal {
             left.member.check_removal(by, removal, intent)?;
+            let is_open = |key| !ends_with(key, id) && choices.leaves_open(key);
+            if left.access.iter().any(|access| matches!(access, Access::Key(key) if is_open(key))) {
+                return Err(PeopleError::UndecidedKeys);
+            }
         }
-        let chosen: HashSet<&String> = chosen.iter().collect();
-        let ending: Vec<Access> = left.access.extract_if(.., |access| chosen.contains(&access.id())).collect();
+        let ending: Vec<Access> = left.access.extract_if(.., |access| choices.ends(access)).collect();
         for access in &ending {
             if let Access::Account(other) = access {
                 self.people.member(by, other.id).await?.check_removal(by, Removal::Everywhere, intent)?;
@@ -130,8 +228,8 @@ impl Leavers<'_> {
         }
         if left.is_cut {
             // The list was truncated, so read it again to report all remaining access.
-            left = self.footprint(by, id).await?;
-            left.access.retain(|access| !chosen.contains(&access.id()));
+            left = self.footprint_with(by, id, ALL_KEYS).await?;
+            left.access.retain(|access| !choices.ends(access));
         }
         let person = &left.member.person;
         let is_last_role = person.is_operator || person.roles().all(|(team, _)| team.id == by.caller.owner);
@@ -156,11 +254,17 @@ impl Leavers<'_> {
         Ok(Ended { left, count: ending.len(), admin_keys: revoked.len() })
     }
 
-    async fn add_made(&self, by: &Permit<ManageTeam>, maker: PersonId, to: &mut Footprint) -> Result<(), StoreError> {
-        let keys = self.keys.made_by(by, maker, MAX_LISTED).await?;
+    async fn add_made(
+        &self,
+        by: &Permit<ManageTeam>,
+        maker: PersonId,
+        max_keys: usize,
+        to: &mut Footprint,
+    ) -> Result<(), StoreError> {
+        let keys = self.keys.made_by(by, maker, max_keys).await?;
         let invitations = self.people.store.invitations_made_by(maker, by.only_team(), self.people.now()).await?;
         let shares = self.shares.store.shares_made_by(maker, by.only_team(), MAX_LISTED).await?;
-        to.is_cut |= keys.len().max(invitations.len()).max(shares.len()) >= MAX_LISTED;
+        to.is_cut |= keys.len() >= max_keys || invitations.len().max(shares.len()) >= MAX_LISTED;
         to.access.extend(keys.into_iter().map(Access::Key));
         to.access.extend(invitations.into_iter().take(MAX_LISTED).map(Access::Invitation));
         for what in shares {

@@ -85,7 +85,9 @@ pub(crate) fn boxes(page: &Response) -> Vec<(String, String)> {
         let name = rest.split_once("<bdi>").unwrap().1.split('<').next().unwrap();
         (name.to_owned(), rest.split('"').next().unwrap().to_owned())
     };
-    page.text().split("type=\"checkbox\" name=\"end\" value=\"").skip(1).map(one).collect()
+    let text = page.text();
+    let keys = text.split("role=\"radiogroup\" aria-labelledby=\"").skip(1);
+    keys.chain(text.split("type=\"checkbox\" name=\"end\" value=\"").skip(1)).map(one).collect()
 }
 
 /// Makes an API key on the page. Returns its secret.

@@ -26,6 +26,7 @@ impl From<PeopleError> for Problem {
             | PeopleError::UnfitName
             | PeopleError::Address(_)
             | PeopleError::Last(_)
+            | PeopleError::UndecidedKeys
             | PeopleError::Stale
             | PeopleError::Team(_)
             | PeopleError::TeamFull

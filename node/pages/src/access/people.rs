@@ -1,6 +1,7 @@
 //! `/ui/people`: the people of a team and its open invitations. Its admins invite others here.
 
 mod everybody;
+mod key_choices;
 mod person;
 
 use std::sync::Arc;

@@ -127,6 +127,8 @@ pub enum PeopleError {
     /// The sender is the last one with this rank, and hasn't confirmed that they give it up.
     #[error("nobody else has your role; give it to somebody first, or confirm that you give it up")]
     Last(Rank),
+    #[error("nothing was changed: first choose “End” or “Keep” for each API key")]
+    UndecidedKeys,
     #[error("a team can have {MAX_MEMBERS} people and {MAX_INVITATIONS} open invitations; remove some first")]
     TeamFull,
     #[error("this name is taken; choose another one")]

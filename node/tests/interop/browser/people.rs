@@ -105,11 +105,14 @@ async fn an_operator_finds_a_leaver_ends_their_access_and_tidies_up_the_teams() 
     {
         operator.sees(text).await;
     }
-    operator.tick("laptop").await;
+    operator.click("//*[@role='radiogroup'][contains(., 'newsletter')]//input[@value='keep']").await;
     operator.tick("links with the tag").await;
     operator.press("Remove from all teams").await;
+    operator.sees("first choose “End” or “Keep” for each API key").await;
+    operator.tick("End all").await;
+    operator.press("Remove from all teams").await;
     operator
-        .sees("leaver@example.com is removed, and signed out. The 2 ticked items are ended. Not ended: 1 API key.")
+        .sees("leaver@example.com is removed, and signed out. The 2 chosen items are ended. Not ended: 1 API key.")
         .await;
     assert!(!leaver.is_signed_in().await && !works(&client, &laptop).await && works(&client, &newsletter).await);
     assert!(!is_open(&leaver, &invitation).await && leaver.open(&shared).await.status == 404);

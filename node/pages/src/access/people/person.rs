@@ -1,7 +1,7 @@
 //! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them and revoke their API
 //! keys, invitations and shared statistics. Operators do that for anybody, in all teams.
 
-use std::iter::once;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use askama::Template;
@@ -18,15 +18,14 @@ use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::Note;
 use stint_api::http::html::session::Session;
 use stint_api::http::state::Api;
-use stint_model::access::Scope;
 use stint_model::access::permit::{ManageTeam, Permit};
-use stint_model::access::person::{PersonId, Rank, Role, Team};
+use stint_model::access::person::{Person, PersonId, Rank, Role, Team};
 use stint_service::access::people::PeopleError;
 use stint_service::access::people::members::{Intent, Member, Removal};
-use stint_service::leavers::{Access, Ended, Footprint, Leavers};
+use stint_service::leavers::{Access, Choices, Ended, Footprint, Leavers, MAX_LISTED, RankChange, ends_with};
 
+use super::key_choices::KeyChoices;
 use super::{Choice, PATH, choices, everybody, rights, send_invitation, title};
-use crate::access::keys::KeyRow;
 use crate::links::statistics::sharing;
 
 #[derive(Template)]
@@ -41,6 +40,7 @@ struct PersonPage {
     choices: Vec<Choice>,
     /// The names of the API keys that a demotion would revoke.
     admin_keys: Vec<String>,
+    keys: KeyChoices,
     groups: Vec<Group>,
     is_cut: bool,
     is_sso_only: bool,
@@ -48,7 +48,7 @@ struct PersonPage {
     refusal: Option<String>,
 }
 
-/// A section of the page with one kind of revocable [`Access`], such as the API keys that the person has made.
+/// A section of the page with one kind of revocable [`Access`], such as the person's invitations.
 struct Group {
     title: &'static str,
     help: &'static str,
@@ -72,6 +72,19 @@ struct LastPage {
     form: ActionForm,
 }
 
+/// The question about the API keys that a person could no longer make in their new role.
+#[derive(Template)]
+#[template(path = "person_demotion.html")]
+struct DemotionPage {
+    layout: Layout,
+    person: Person,
+    role: &'static str,
+    keys: KeyChoices,
+    is_cut: bool,
+    refusal: Option<String>,
+    form: ActionForm,
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ActionForm {
@@ -81,8 +94,30 @@ pub(super) struct ActionForm {
     confirmed: String,
     /// The version of the person that the page showed.
     seen: Option<String>,
-    /// The IDs of the accounts, API keys, invitations and shared statistics that are ticked for revocation.
+    /// The IDs of the accounts, invitations and shared statistics that are ticked for revocation.
     end: Vec<String>,
+    /// Set if "End all" is ticked.
+    end_keys: Option<String>,
+    /// Set if the form comes from the [`DemotionPage`].
+    asked: Option<String>,
+    /// All other fields. Each API key has one, because each needs its own group of radio buttons.
+    #[serde(flatten)]
+    others: BTreeMap<String, String>,
+}
+
+impl ActionForm {
+    /// The IDs of the API keys for which the sender has chosen `end` or `keep`.
+    fn keys_to(&self, choice: &str) -> Vec<String> {
+        self.others.iter().filter(|(_, value)| *value == choice).map(|(id, _)| id.clone()).collect()
+    }
+
+    fn choices(&self) -> Choices {
+        Choices {
+            end: self.end.iter().cloned().chain(self.keys_to("end")).collect(),
+            keep: self.keys_to("keep").into_iter().collect(),
+            ends_other_keys: self.end_keys.is_some(),
+        }
+    }
 }
 
 type Number = Result<Path<i64>, PathRejection>;
@@ -97,7 +132,7 @@ fn leavers(api: &Api) -> Leavers<'_> {
 
 pub(super) async fn show(State(api): State<Arc<Api>>, session: Session, number: Number) -> Result<Response, Problem> {
     let by = session.permit()?;
-    Ok(page(StatusCode::OK, &PersonPage::load(&api, &session, &by, person_id(number)?, &[]).await?))
+    Ok(page(StatusCode::OK, &PersonPage::load(&api, &session, &by, person_id(number)?, &Choices::default()).await?))
 }
 
 pub(super) async fn act(
@@ -108,18 +143,32 @@ pub(super) async fn act(
     let (by, id) = (session.permit()?, person_id(number)?);
     let member = api.people.member(&by, id).await?;
     let intent = Intent { seen: form.seen.as_deref(), is_confirmed: form.confirmed == "yes" };
+    let chosen = form.choices();
     let done = match form.action.as_str() {
         "role" => {
             let rank = parse_field("role", &form.role)?;
-            let changed = api.people.set_rank(&by, id, rank, intent).await;
-            changed.map(|(person, admin_keys)| {
-                let role = format!("{} now has the role “{}”.", person.address, title(rank));
-                once(role).chain(revoked(admin_keys)).collect::<Vec<_>>().join(" ")
-            })
+            match leavers(&api).set_rank(&by, id, rank, &chosen, intent).await {
+                Ok(RankChange::Done { person, chosen_keys, admin_keys }) => {
+                    Ok(new_role(&person, rank, chosen_keys, admin_keys))
+                }
+                Ok(RankChange::Undecided(person, keys)) => {
+                    let question = DemotionPage {
+                        layout: Layout::new(&api, Some(&session), Section::People),
+                        person,
+                        role: title(rank),
+                        is_cut: keys.len() > MAX_LISTED,
+                        keys: KeyChoices::new(keys.into_iter().take(MAX_LISTED), id, &chosen),
+                        refusal: form.asked.as_ref().map(|_| sentence(&PeopleError::UndecidedKeys.to_string())),
+                        form,
+                    };
+                    return Ok(page(StatusCode::CONFLICT, &question));
+                }
+                Err(error) => Err(error),
+            }
         }
-        "remove" => end(&api, &by, id, &form.end, Some(Removal::FromTeam), intent).await,
-        "remove-everywhere" => end(&api, &by, id, &form.end, Some(Removal::Everywhere), intent).await,
-        "end" => end(&api, &by, id, &form.end, None, intent).await,
+        "remove" => end(&api, &by, id, &chosen, Some(Removal::FromTeam), intent).await,
+        "remove-everywhere" => end(&api, &by, id, &chosen, Some(Removal::Everywhere), intent).await,
+        "end" => end(&api, &by, id, &chosen, None, intent).await,
         "readmit" => {
             let readmitted = api.people.let_back_in(&by, id).await;
             readmitted.map(|person| format!("{} can sign in again, and is then listed here.", person.label()))
@@ -132,8 +181,8 @@ pub(super) async fn act(
             let layout = Layout::new(&api, Some(&session), Section::People);
             Ok(page(StatusCode::CONFLICT, &LastPage { layout, id: id.0, is_operator: rank == Rank::Operator, form }))
         }
-        Err(error @ PeopleError::Stale) => {
-            let shown = PersonPage::load(&api, &session, &by, id, &form.end).await?;
+        Err(error @ (PeopleError::Stale | PeopleError::UndecidedKeys)) => {
+            let shown = PersonPage::load(&api, &session, &by, id, &chosen).await?;
             Ok(page(StatusCode::CONFLICT, &PersonPage { refusal: Some(sentence(&error.to_string())), ..shown }))
         }
         // Users who have demoted or removed themselves may have lost access to the list of people.
@@ -144,24 +193,35 @@ pub(super) async fn act(
     }
 }
 
-/// Revokes the ticked items, and removes the person if `removal` is set. Returns a message that says what was revoked
+fn new_role(person: &Person, rank: Rank, chosen_keys: usize, admin_keys: usize) -> String {
+    let mut sentences = vec![format!("{} now has the role “{}”.", person.address, title(rank))];
+    match chosen_keys {
+        0 => {}
+        1 => sentences.push("The chosen API key is ended.".to_owned()),
+        _ => sentences.push(format!("The {chosen_keys} chosen API keys are ended.")),
+    }
+    sentences.extend(revoked(admin_keys));
+    sentences.join(" ")
+}
+
+/// Revokes the chosen items, and removes the person if `removal` is set. Returns a message that says what was revoked
 /// and what still works.
 async fn end(
     api: &Api,
     by: &Permit<ManageTeam>,
     id: PersonId,
-    ticked: &[String],
+    chosen: &Choices,
     removal: Option<Removal>,
     intent: Intent<'_>,
 ) -> Result<String, PeopleError> {
-    let Ended { left, count, admin_keys } = leavers(api).end(by, id, ticked, removal, intent).await?;
+    let Ended { left, count, admin_keys } = leavers(api).end(by, id, chosen, removal, intent).await?;
     let (who, more) = (left.member.person.label(), if left.is_cut { " or more" } else { "" });
     let mut sentences = if removal.is_some() { vec![format!("{who} is removed, and signed out.")] } else { Vec::new() };
     match count {
         0 if removal.is_some() => {}
-        0 => sentences.push("Nothing was ended: nothing was ticked that still worked.".to_owned()),
-        1 => sentences.push("The ticked item is ended.".to_owned()),
-        _ => sentences.push(format!("The {count} ticked items are ended.")),
+        0 => sentences.push("Nothing was ended: nothing was chosen that still worked.".to_owned()),
+        1 => sentences.push("The chosen item is ended.".to_owned()),
+        _ => sentences.push(format!("The {count} chosen items are ended.")),
     }
     sentences.extend(revoked(admin_keys));
     let count_left = |is_kind: fn(&Access) -> bool, one: &str, many: &str| {
@@ -205,16 +265,14 @@ impl PersonPage {
         session: &Session,
         by: &Permit<ManageTeam>,
         id: PersonId,
-        ticked: &[String],
+        chosen: &Choices,
     ) -> Result<Self, Problem> {
         let Footprint { member, access, is_cut } = leavers(api).footprint(by, id).await?;
         let mut rights = rights(&member.person);
         rights.retain(|(_, team)| by.is_operator() || team.as_ref().is_none_or(|team| team.id == by.caller.owner));
         let elsewhere = rights.iter().filter_map(|(_, team)| team.clone()).filter(|team| team.id != by.caller.owner);
-        let admin_keys = access.iter().filter_map(|access| match access {
-            Access::Key(key) if key.made_by == Some(id) && key.scopes.allow(Scope::Admin) => Some(key.name.to_string()),
-            _ => None,
-        });
+        let keys = access.iter().filter_map(|access| if let Access::Key(key) = access { Some(key) } else { None });
+        let admin_keys = keys.clone().filter(|key| ends_with(key, id)).map(|key| key.name.to_string());
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::People),
             admin_keys: admin_keys.filter(|_| member.person.is_operator).collect(),
@@ -222,7 +280,8 @@ impl PersonPage {
             rights,
             choices: choices(by, member.rank),
             member,
-            groups: groups(api, access, ticked),
+            keys: KeyChoices::new(keys.cloned(), id, chosen),
+            groups: groups(api, access, chosen),
             is_cut,
             is_sso_only: api.people.is_sso_only(),
             refusal: None,
@@ -230,18 +289,13 @@ impl PersonPage {
     }
 }
 
-/// Sorts a person's accounts, API keys, invitations and shared statistics into sections. Empty sections are dropped.
-fn groups(api: &Api, all: Vec<Access>, ticked: &[String]) -> Vec<Group> {
+/// Sorts a person's accounts, invitations and shared statistics into sections. Empty sections are dropped.
+fn groups(api: &Api, all: Vec<Access>, chosen: &Choices) -> Vec<Group> {
     let group = |title, help| Group { title, help, rows: Vec::new() };
     let mut groups = [
         group(
             "Accounts with the same address",
             "A ticked one is removed from all teams. What they made is listed too.",
-        ),
-        group(
-            "API keys that they made",
-            "A ticked one is revoked, so programs that use it stop working. Keys with “admin” are always revoked \
-             when their maker leaves all teams.",
         ),
         group("Invitations that they made", "These also end by themselves when their maker is removed."),
         group("Statistics that they shared", "The address of a ticked one stops working."),
@@ -258,18 +312,14 @@ fn groups(api: &Api, all: Vec<Access>, ticked: &[String]) -> Vec<Group> {
                 let way = if person.is_from_provider() { "Uses single sign-on" } else { "Has a password" };
                 (0, person.name.to_string(), format!("{way}. {}.", roles.join(", ")))
             }
-            Access::Key(key) => {
-                let (name, team) = (key.name.to_string(), key.owner_name.clone());
-                let row = KeyRow::from(key);
-                (1, name, format!("For “{team}”, with {}. {}", row.scopes.join(", "), row.dates))
-            }
+            Access::Key(_) => continue,
             Access::Invitation(open) => {
                 let (role, until) = (open.rank.map_or("New password", title), time(open.expires_at));
-                (2, open.address.to_string(), format!("{role} in “{}”, open until {until}.", open.team.name))
+                (1, open.address.to_string(), format!("{role} in “{}”, open until {until}.", open.team.name))
             }
-            Access::Share(_, shown) => (3, sharing::name(api, &shown), String::new()),
+            Access::Share(_, shown) => (2, sharing::name(api, &shown), String::new()),
         };
-        groups[kind].rows.push(AccessRow { is_ticked: ticked.contains(&id), id, name, details });
+        groups[kind].rows.push(AccessRow { is_ticked: chosen.end.contains(&id), id, name, details });
     }
     groups.into_iter().filter(|group| !group.rows.is_empty()).collect()
 }

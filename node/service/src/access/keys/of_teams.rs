@@ -18,6 +18,8 @@ use super::{KeySettings, ManageKeys, NewEnd};
 
 /// A team with this many working keys can't make more. It is also the most that are listed.
 pub(crate) const MAX_TEAM_KEYS: usize = 200;
+/// A limit for lists of keys that leaves none out.
+pub(crate) const ALL_KEYS: usize = i32::MAX as usize;
 /// How long a key works after it was rotated.
 const GRACE: Duration = Duration::from_hours(24);
 
@@ -42,8 +44,11 @@ pub enum TeamKeyError {
 
 /// Whether the sender may manage a key of their team with these scopes.
 pub fn may_give(by: &Identity, scopes: Scopes) -> bool {
-    let is_for_links = |scope| matches!(scope, Scope::LinksRead | Scope::LinksWrite | Scope::LinksShorten);
-    by.is_operator() || scopes.iter().all(is_for_links)
+    by.is_operator() || are_for_links(scopes)
+}
+
+pub(crate) fn are_for_links(scopes: Scopes) -> bool {
+    scopes.iter().all(|scope| matches!(scope, Scope::LinksRead | Scope::LinksWrite | Scope::LinksShorten))
 }
 
 /// A version that forms send back, to detect a concurrent rotation. It is the key's expiry, which a rotation changes
@@ -75,7 +80,7 @@ impl ManageKeys {
 
     /// Revokes the keys with the scope `admin` that a person has made, in all teams. Returns their numbers.
     pub(crate) async fn revoke_admin_keys(&self, by: &Identity, maker: PersonId) -> Result<Vec<i64>, StoreError> {
-        let mut keys = self.store.keys_made_by(maker, None, self.now(), i32::MAX as usize).await?;
+        let mut keys = self.store.keys_made_by(maker, None, self.now(), ALL_KEYS).await?;
         keys.retain(|key| key.scopes.allow(Scope::Admin));
         for key in &keys {
             self.revoke_as(by, key.id).await?;

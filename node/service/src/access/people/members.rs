@@ -64,6 +64,19 @@ impl Member {
         if self.is_listed { self.check(rank, intent.is_confirmed) } else { Err(PeopleError::NoPerson) }
     }
 
+    pub(crate) fn check_rank(
+        &self,
+        by: &Permit<ManageTeam>,
+        rank: Rank,
+        intent: Intent<'_>,
+    ) -> Result<(), PeopleError> {
+        if rank == Rank::Operator && !by.is_operator() {
+            return Err(PeopleError::OperatorsOnly);
+        }
+        self.check_in_team(Some(rank), intent)?;
+        if self.person.is_from_provider() { Err(PeopleError::FromProvider) } else { Ok(()) }
+    }
+
     pub(crate) fn check_removal(
         &self,
         by: &Permit<ManageTeam>,
@@ -111,25 +124,16 @@ impl ManagePeople {
         Ok(Member { is_listed: place.is_some(), rank: person.rank_in(team), person, may_change, may_reset, last })
     }
 
-    /// Changes a person's rank in the sender's team. Making them an operator keeps their team roles. Giving an operator
-    /// another role removes their operator rights and revokes their `admin` keys, and the kept roles apply again.
-    /// Also returns how many keys were revoked.
-    pub async fn set_rank(
+    /// Changes a person's rank in the sender's team, after [`Member::check_rank`]. Making them an operator keeps their
+    /// team roles. Giving an operator another role removes their operator rights and revokes their `admin` keys, and the
+    /// kept roles apply again. Returns how many keys were revoked.
+    pub(crate) async fn set_rank(
         &self,
         by: &Permit<ManageTeam>,
-        id: PersonId,
+        person: &Person,
         rank: Rank,
-        intent: Intent<'_>,
-    ) -> Result<(Person, usize), PeopleError> {
-        let (team, member) = (by.caller.owner, self.member(by, id).await?);
-        if rank == Rank::Operator && !by.is_operator() {
-            return Err(PeopleError::OperatorsOnly);
-        }
-        member.check_in_team(Some(rank), intent)?;
-        let person = member.person;
-        if person.is_from_provider() {
-            return Err(PeopleError::FromProvider);
-        }
+    ) -> Result<usize, StoreError> {
+        let (team, id) = (by.caller.owner, person.id);
         // The keys go first, so that after a failure the change can be repeated.
         let is_demoted = person.is_operator && rank != Rank::Operator;
         let revoked = if is_demoted { self.callers.revoke_admin_keys(by, id).await?.len() } else { 0 };
@@ -145,7 +149,7 @@ impl ManagePeople {
         };
         let details = format!("{} is {} in `{}`", person.account(), rank.as_str(), by.team_name);
         self.change(by, ("person.role", details), id, changing).await?;
-        Ok((person, revoked))
+        Ok(revoked)
     }
 
     /// Removes somebody, after [`Member::check_removal`], and ends their sessions. Their links stay with the team.

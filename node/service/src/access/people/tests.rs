@@ -128,7 +128,8 @@ async fn the_same_address_never_links_two_people() {
         assert_ne!(site.identity(other).await.unwrap().person, viewer.person);
     }
     let by = site.manager(&admin_key()).await;
-    let changed = site.people.set_rank(&by, viewer.person.unwrap(), Rank::TEAM_ADMIN, Intent::default()).await;
+    let member = site.people.member(&by, viewer.person.unwrap()).await.unwrap();
+    let changed = member.check_rank(&by, Rank::TEAM_ADMIN, Intent::default());
     assert_matches!(changed, Err(PeopleError::FromProvider));
 }
 

@@ -1,4 +1,4 @@
-//! A person's page lists what they have created, such as API keys, and revokes the ticked items.
+//! A person's page lists what they have created, such as API keys, and revokes the chosen items.
 
 use serde_json::json;
 
@@ -17,7 +17,9 @@ pub(super) async fn end_what_is_ticked(client: &Client, key: &str) {
     let indirect = client.with_key(Some(&own)).post("/api/v1/keys", &new_key).await.json();
     let (invitation, shared) = (leaver.invite("friend@example.com", "admin").await, share(&mut leaver, "fair").await);
     let page = team.page_of("leaver@example.com").await;
-    team.submit(&page, &[("do", "role"), ("role", "admin")]).await;
+    let asked = boxes(&team.submit(&page, &[("do", "role"), ("role", "admin")]).await);
+    assert_eq!(asked.len(), 1, "only the key of another team: {asked:?}");
+    team.submit(&page, &[("do", "role"), ("role", "admin"), (&asked[0].1, "keep")]).await;
     assert!(!works(client, &own).await, "the demotion has revoked it");
 
     let all = operator.open("/ui/people/all?q=+LEAVER").await;
@@ -32,13 +34,13 @@ pub(super) async fn end_what_is_ticked(client: &Client, key: &str) {
     }
 
     let done = operator.submit_and_follow(&page, &[("do", "end"), ("end", &boxes[2].1)]).await;
-    says(&done, 200, "The ticked item is ended. Not ended: 2 API keys, 1 share.");
+    says(&done, 200, "The chosen item is ended. Not ended: 2 API keys, 1 share.");
     assert!(!is_open(&visitor, &invitation).await && leaver.is_signed_in().await);
     assert_eq!(visitor.open(&shared).await.status, 200);
 
-    let fields: [(&str, &str); 3] = [("do", "remove-everywhere"), ("end", &boxes[0].1), ("end", &boxes[3].1)];
+    let fields = [("do", "remove-everywhere"), (&boxes[0].1, "end"), (&boxes[1].1, "keep"), ("end", &boxes[3].1)];
     let done = operator.submit_and_follow(&page, &fields).await;
-    says(&done, 200, "is removed, and signed out. The 2 ticked items are ended. Not ended: 1 API key.");
+    says(&done, 200, "is removed, and signed out. The 2 chosen items are ended. Not ended: 1 API key.");
     assert!(!works(client, indirect["key"].as_str().unwrap()).await);
     assert!(works(client, &kept).await && works(client, &others).await && !leaver.is_signed_in().await);
     assert_eq!(visitor.open(&shared).await.status, 404);
@@ -81,12 +83,12 @@ async fn a_team_admin_sees_and_ends_only_what_belongs_to_the_team() {
 }
 
 #[tokio::test]
-async fn keys_that_did_not_fit_into_the_list_are_reported_as_not_ended() {
+async fn keys_that_did_not_fit_into_the_list_need_a_choice_too() {
     let node = TestNode::start().await;
     let client = node.client();
     let mut operator = Browser::in_new_team(&client, &node.key, "shop").await;
     let mut leaver = operator.add("leaver@example.com", "operator").await;
-    make_key(&mut leaver, "unlisted", "links:read").await;
+    let unlisted = make_key(&mut leaver, "unlisted", "links:read").await;
     let oldest = client.with_key(Some(&make_key(&mut leaver, "oldest", "admin").await));
     for number in 0..200 {
         let key = json!({ "name": format!("key {number}"), "owner": "shop", "scopes": ["links:read"] });
@@ -94,9 +96,41 @@ async fn keys_that_did_not_fit_into_the_list_are_reported_as_not_ended() {
     }
     let page = operator.page_of("leaver@example.com").await;
     let all = boxes(&operator.open(&page).await);
-    let ticked = all.iter().map(|(_, value)| ("end", value.as_str()));
-    let fields: Vec<_> = ticked.chain([("do", "remove-everywhere")]).collect();
-    says(&operator.submit_and_follow(&page, &fields).await, 200, "Not ended: 1 API key.");
+    let ended = all.iter().map(|(_, id)| (id.as_str(), "end"));
+    let fields: Vec<_> = ended.chain([("do", "remove-everywhere")]).collect();
+    says(&operator.submit(&page, &fields).await, 409, "first choose “End” or “Keep”");
+    let fields = [("do", "remove-everywhere"), ("end_keys", "yes")];
+    says(&operator.submit_and_follow(&page, &fields).await, 200, "The 202 chosen items are ended.");
+    assert!(!works(&client, &unlisted).await);
+}
+
+#[tokio::test]
+async fn a_removal_and_a_demotion_wait_for_a_choice_about_each_key() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    let mut operator = Browser::in_new_team(&client, &node.key, "shop").await;
+    let mut admin = operator.add("admin@example.com", "admin").await;
+    for (address, change) in [("removed@example.com", ("do", "remove")), ("demoted@example.com", ("do", "role"))] {
+        let mut leaver = operator.add(address, "admin").await;
+        let production = make_key(&mut leaver, "production", "links:read").await;
+        let laptop = make_key(&mut leaver, "laptop", "links:read").await;
+        let page = admin.page_of(address).await;
+        let change = [change, ("role", "viewer")];
+
+        let asked = admin.submit(&page, &change).await;
+        says(&asked, 409, "with links:read");
+        assert!(!asked.text().contains("value=\"end\" checked"), "{asked:?}");
+        assert!(!asked.text().contains("value=\"keep\" checked"), "{asked:?}");
+        let (name, id) = boxes(&asked).remove(1);
+        assert_eq!(name, "production");
+        let half = [&change[..], &[(&id, "keep")]].concat();
+        says(&admin.submit(&page, &half).await, 409, "value=\"keep\" checked");
+        assert_eq!(leaver.open("/ui/keys").await.status, 200, "they still have their role");
+
+        assert_eq!(admin.submit(&page, &[&half[..], &[("end_keys", "yes")]].concat()).await.status, 303);
+        assert_eq!([works(&client, &production).await, works(&client, &laptop).await], [true, false]);
+        assert_ne!(leaver.open("/ui/keys").await.status, 200);
+    }
 }
 
 #[tokio::test]
@@ -123,8 +157,9 @@ async fn a_key_shows_its_maker_and_an_admin_key_ends_with_them() {
         (make_key(&mut leaver, "kept", "links:read").await, make_key(&mut leaver, "own", "admin").await);
     says(&team.open("/ui/keys").await, 200, "Made by leaver@example.com.");
     let page = team.page_of("leaver@example.com").await;
+    let (_, id) = boxes(&team.open(&page).await).remove(1);
     says(
-        &team.submit_and_follow(&page, &[("do", "remove-everywhere")]).await,
+        &team.submit_and_follow(&page, &[("do", "remove-everywhere"), (&id, "keep")]).await,
         200,
         "is revoked. Not ended: 1 API key.",
     );

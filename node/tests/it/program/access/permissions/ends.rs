@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::support::fleet::on_both_databases;
-use crate::support::people::{make_key, number_of, works};
+use crate::support::people::{boxes, make_key, number_of, works};
 use crate::support::{Browser, TestNode, run};
 
 const END: &str = "2080-01-31T12:00:00.000Z";
@@ -82,7 +82,10 @@ async fn a_demotion_revokes_the_admin_keys_that_the_page_has_named() {
     assert!(admin.open(&page).await.text().contains("are revoked: <strong><bdi>master</bdi></strong>."));
     admin.submit(&page, &[("do", "role"), ("role", "operator")]).await;
     assert!(works(&node.client(), &master).await);
-    let done = admin.submit_and_follow(&page, &[("do", "role"), ("role", "editor")]).await;
+    let [(_, feed)] = &boxes(&admin.submit(&page, &[("do", "role"), ("role", "editor")]).await)[..] else {
+        panic!("only the other key needs a choice")
+    };
+    let done = admin.submit_and_follow(&page, &[("do", "role"), ("role", "editor"), (feed, "keep")]).await;
     assert!(done.text().contains("Their API key with the scope “admin” is revoked."), "{done:?}");
     assert_eq!([works(&node.client(), &master).await, works(&node.client(), &reader).await], [false, true]);
 }

@@ -1,0 +1,49 @@
+//! The question "End" or "Keep" for each API key of a person who is removed or demoted.
+
+use stint_model::access::person::PersonId;
+use stint_model::access::ports::key_store::KeyRecord;
+use stint_service::leavers::{Choices, ends_with, key_id};
+
+use crate::access::keys::KeyRow;
+
+pub(super) struct KeyChoices {
+    pub(super) rows: Vec<KeyChoice>,
+    /// Whether "End all" is ticked.
+    pub(super) ends_all: bool,
+}
+
+pub(super) struct KeyChoice {
+    /// The name of the form's field, whose value is `end` or `keep`.
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) details: String,
+    pub(super) is_ended: bool,
+    pub(super) is_kept: bool,
+    pub(super) may_be_kept: bool,
+}
+
+impl KeyChoices {
+    /// Only what the sender has already chosen is selected.
+    pub(super) fn new(keys: impl IntoIterator<Item = KeyRecord>, person: PersonId, chosen: &Choices) -> Self {
+        let rows = keys.into_iter().map(|key| KeyChoice::new(key, person, chosen)).collect();
+        Self { rows, ends_all: chosen.ends_other_keys }
+    }
+}
+
+impl KeyChoice {
+    fn new(key: KeyRecord, person: PersonId, chosen: &Choices) -> Self {
+        let id = key_id(&key);
+        let may_be_kept = !ends_with(&key, person);
+        let name = key.name.to_string();
+        let team = key.owner_name.clone();
+        let row = KeyRow::from(key);
+        Self {
+            name,
+            details: format!("For “{team}”, with {}. {}", row.scopes.join(", "), row.dates),
+            is_ended: chosen.end.contains(&id),
+            is_kept: chosen.keep.contains(&id),
+            may_be_kept,
+            id,
+        }
+    }
+}
