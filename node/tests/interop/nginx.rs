@@ -4,6 +4,7 @@ use serde_json::json;
 use stint_testbed::nginx::Nginx;
 use url::Url;
 
+use crate::support::people::PASSWORD;
 use crate::support::{Browser, Client, TestNode, addresses, free_address};
 
 #[tokio::test]
@@ -62,4 +63,43 @@ async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
     assert!(open(&about).await.text().contains("There is no such link"), "{about}");
     let rows = proxy.post("/s/api/v1/links/bulk", &json!([{ "url": "no URL" }])).await.json();
     assert_eq!(rows[0]["problem"]["type"], "/s/docs/problems/invalid-url");
+}
+
+/// Starts nginx in front of `next`, with more directives. Also returns its address.
+async fn proxy_to(next: &str, directives: &str) -> (Nginx, String) {
+    let address = free_address();
+    let nginx = Nginx::start(&address, &format!("location / {{ proxy_pass http://{next}; {directives} }}")).await;
+    (nginx, address)
+}
+
+#[tokio::test]
+async fn wrong_passwords_are_limited_behind_one_proxy_and_keep_nobody_out_behind_two() {
+    let node = TestNode::start().await;
+    Browser::signed_in(&node.client(), &node.key).await.add("known@example.com", "editor").await;
+    // All connections come from loopback, so each nginx takes its peer's public address from a header.
+    let forwarding = |peer: &str| {
+        format!(
+            "set_real_ip_from 127.0.0.1; real_ip_header {peer};
+             proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;"
+        )
+    };
+    let (_inner, inner) = proxy_to(&node.node.address.to_string(), &forwarding("x-inner-peer")).await;
+    let (_outer, outer) = proxy_to(&inner, &forwarding("x-outer-peer")).await;
+    let sign_in = async |proxy: &str, peers: &[(&str, &str)], password: &str| {
+        let mut browser = Browser::new(&Client::new(format!("http://{proxy}"), None));
+        browser.send("/login", peers, &[("address", "known@example.com"), ("password", password)]).await.status
+    };
+
+    let mut is_refused = false;
+    for _ in 0..20 {
+        is_refused |= sign_in(&inner, &[("x-inner-peer", "203.0.113.1")], "wrong").await == 429;
+    }
+    assert!(is_refused);
+    assert_eq!(sign_in(&inner, &[("x-inner-peer", "203.0.113.2")], PASSWORD).await, 303);
+
+    let through_cdn = |visitor| [("x-outer-peer", visitor), ("x-inner-peer", "198.51.100.1")];
+    for _ in 0..20 {
+        assert_eq!(sign_in(&outer, &through_cdn("203.0.113.3"), "wrong").await, 401);
+    }
+    assert_eq!(sign_in(&outer, &through_cdn("203.0.113.4"), PASSWORD).await, 303);
 }

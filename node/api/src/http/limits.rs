@@ -70,7 +70,15 @@ impl LimitedClients {
     /// The client, unless its address may be that of a proxy or a load balancer, which many clients share. A limit that is
     /// on by default must not let one of those clients lock the others out.
     pub fn single_client(&self, peer: IpAddr, headers: &HeaderMap) -> Option<Client> {
-        let address = self.address(peer, headers);
+        let mut address = self.address(peer, headers);
+        // A private peer is probably a proxy that the operator hasn't named. If the header has several entries, the
+        // last may be another proxy's, and the client may have made up the others.
+        if self.trusted_proxies.is_empty()
+            && is_private(&address.to_string())
+            && let Some(reported) = only_hop(headers)
+        {
+            address = reported.to_canonical();
+        }
         // A load balancer for TCP adds no header, so any private address can be one.
         let is_shared =
             is_private(&address.to_string()) || (self.is_proxy(peer) && !headers.contains_key(FORWARDED_FOR));
@@ -85,7 +93,7 @@ impl LimitedClients {
         {
             tracing::warn!(
                 "{MANY_PASSWORDS} wrong passwords came from private or shared addresses, which have no limit by default; \
-                 if your clients have addresses of their own, as in an intranet, set http.limits.guess"
+                 behind proxies, set http.trusted_proxies, and in an intranet, set http.limits.guess"
             );
         }
     }
@@ -109,8 +117,7 @@ impl LimitedClients {
             }
             return nearest;
         }
-        let values = headers.get_all(FORWARDED_FOR).iter().rev();
-        let mut hops = values.flat_map(|value| value.as_bytes().rsplit(|&byte| byte == b','));
+        let mut hops = hops(headers);
         while self.trusts(nearest)
             && let Some(address) = hops.next().and_then(hop_address)
         {
@@ -128,6 +135,18 @@ impl LimitedClients {
             );
         }
     }
+}
+
+/// The entries of `X-Forwarded-For`, from the last to the first.
+fn hops(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+    headers.get_all(FORWARDED_FOR).into_iter().rev().flat_map(|value| value.as_bytes().rsplit(|&byte| byte == b','))
+}
+
+/// The address in `X-Forwarded-For`, if there is exactly one.
+fn only_hop(headers: &HeaderMap) -> Option<IpAddr> {
+    let mut hops = hops(headers);
+    let last = hops.next()?;
+    if hops.next().is_some() { None } else { hop_address(last) }
 }
 
 /// Parses an address as proxies write it. Some add a port.

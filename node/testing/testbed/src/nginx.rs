@@ -27,7 +27,7 @@ impl Nginx {
     }
 
     /// Starts nginx with one server, which has these directives.
-    async fn start(address: &str, directives: &str) -> Self {
+    pub async fn start(address: &str, directives: &str) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let config = format!(
             "daemon off; master_process off; pid nginx.pid; error_log stderr;\nevents {{}}\n\

@@ -47,7 +47,7 @@ async fn signing_in_invitations_and_changes_share_ten_tries_for_each_address() {
 
 #[tokio::test]
 async fn a_stranger_behind_the_same_proxy_keeps_nobody_out() {
-    for (trusted, is_limited) in [("127.0.0.1", true), ("10.0.0.0/8", false)] {
+    for (trusted, is_limited) in [("", true), ("127.0.0.1", true), ("10.0.0.0/8", false)] {
         let node = TestNode::start_with(&[("http.trusted_proxies", trusted)]).await;
         Browser::signed_in(&node.client(), &node.key).await.add(KNOWN, "editor").await;
         let stranger = async || sign_in(&node, &[("x-forwarded-for", PUBLIC)], KNOWN, "wrong").await;
@@ -58,9 +58,11 @@ async fn a_stranger_behind_the_same_proxy_keeps_nobody_out() {
 
 #[tokio::test]
 async fn a_stranger_behind_the_same_load_balancer_keeps_nobody_out() {
-    for (node, headers) in
-        [(TestNode::start().await, &[][..]), (behind_a_proxy().await, &[("x-forwarded-for", "10.0.0.7")][..])]
-    {
+    for (node, headers) in [
+        (TestNode::start().await, &[][..]),
+        (TestNode::start().await, &[("x-forwarded-for", "10.0.0.7")][..]),
+        (behind_a_proxy().await, &[("x-forwarded-for", "10.0.0.7")][..]),
+    ] {
         Browser::signed_in(&node.client(), &node.key).await.add(KNOWN, "editor").await;
         assert_eq!(tries(async || sign_in(&node, headers, KNOWN, "wrong").await).await, None);
         says(&sign_in(&node, headers, KNOWN, PASSWORD).await, 303, "");
@@ -72,7 +74,7 @@ async fn the_log_says_once_how_to_limit_an_intranet_and_a_forged_header_gives_no
     let dir = tempfile::tempdir().unwrap();
     let node = Program::start(&dir.path().join("data")).await;
     let guess = async |client: &Client, forged: u32| {
-        let headers = [("x-forwarded-for", &*format!("203.0.113.{forged}"))];
+        let headers = [("x-forwarded-for", &*format!("203.0.113.{forged}, {PUBLIC}"))];
         Browser::new(client).send("/login", &headers, &[("address", KNOWN), ("password", "wrong")]).await.status
     };
     let warnings = || node.log().matches("set http.limits.guess").count();
