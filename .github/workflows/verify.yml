@@ -95,7 +95,8 @@ jobs:
       - run: cargo build --locked
       - run: |
           target/debug/stint dev &
-          curl -fsS --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8080/api/v1/links \
+          curl -fsS --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8080/health
+          curl -fsS http://127.0.0.1:8080/api/v1/links -H "X-Api-Key: $(cat stint-data/admin.key)" \
             --json '{"url": "https://example.com/", "alias": "on-a-mac"}'
           test "$(curl -sS -o /dev/null -w '%{redirect_url}' http://127.0.0.1:8080/on-a-mac)" = https://example.com/
           kill $!

@@ -257,7 +257,7 @@ async fn dev(loaded: &Loaded, args: &DevArgs, manual: Manual) -> anyhow::Result<
     let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Dev, "dev")? };
     let traces = runtime.traces.clone();
     let node = start_dev(&loaded.config, args.repair_ids, runtime).await?;
-    print_banner(banner(&node, loaded.config.anonymous_create(Role::Dev)))?;
+    print_banner(banner(&node, loaded.config.auth.anonymous_create.is_allowed()))?;
     let failed = signal_or_failure(&mut signals, node.failed()).await;
     Ok(wait_until_stopped(failed, stop_with_traces(node.stop(), &traces), &mut signals).await)
 }

@@ -11,7 +11,7 @@ use super::text;
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuthConfig {
-    /// Whether links can be created without an API key, see [`super::Config::anonymous_create`].
+    /// Whether links can be created without an API key.
     pub anonymous_create: AnonymousCreate,
     /// The admin key, which has every scope.
     #[serde(with = "text::optional")]
@@ -24,12 +24,18 @@ pub struct AuthConfig {
 /// Whether links can be created without an API key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AnonymousCreate {
-    /// Only with `stint dev`, and only if it listens on a loopback address.
+    /// The same as `Never`, even on loopback: a node can't tell a local user from a visitor behind a local proxy.
     Auto,
     /// Anybody can create links without an API key.
     Always,
     /// Creating a link always needs an API key.
     Never,
+}
+
+impl AnonymousCreate {
+    pub const fn is_allowed(self) -> bool {
+        matches!(self, Self::Always)
+    }
 }
 
 impl<'de> Deserialize<'de> for AnonymousCreate {

@@ -193,20 +193,3 @@ impl ClicksConfig {
         [0, 1].map(|index| Retention { days: days[index], is_explicit: self.is_retention_explicit[index] })
     }
 }
-
-impl Config {
-    /// Whether links may be created without an API key.
-    pub fn anonymous_create(&self, role: Role) -> bool {
-        match self.auth.anonymous_create {
-            AnonymousCreate::Always => true,
-            AnonymousCreate::Never => false,
-            AnonymousCreate::Auto => {
-                // If the public URL isn't a loopback address, a local proxy probably forwards requests from everybody.
-                let is_private = self.http.public_url.as_ref().is_none_or(WebUrl::is_loopback);
-                let is_local =
-                    self.http.listen.is_loopback() && self.https.listen.is_none_or(ListenAddress::is_loopback);
-                role == Role::Dev && is_local && is_private
-            }
-        }
-    }
-}

@@ -97,7 +97,7 @@ fn variables_are_converted_by_the_type_of_the_default() {
         ("STINT_HTTP__LIMITS__CREATE", "60 / 1m 30s"),
         ("STINT_HTTP__DRAIN_DELAY", "1m 30s"),
         ("STINT_HTTP__MAX_BODY_SIZE", "1 MiB"),
-        ("STINT_AUTH__ANONYMOUS_CREATE", "false"),
+        ("STINT_AUTH__ANONYMOUS_CREATE", "true"),
         ("STINT_CLUSTER__PEERS", "1=a:7101,2=[::1]:7102"),
         ("STINT_HTTP__SHUTDOWN_DEADLINE", "2m"),
     ])
@@ -114,7 +114,7 @@ fn variables_are_converted_by_the_type_of_the_default() {
     assert!(config.http.limits.guess.is_none());
     assert_eq!(config.http.drain_delay.get().as_secs(), 90);
     assert_eq!(config.http.max_body_size.bytes(), 1 << 20);
-    assert_eq!(config.auth.anonymous_create, AnonymousCreate::Never);
+    assert_eq!(config.auth.anonymous_create, AnonymousCreate::Always);
     assert_eq!((config.cluster.peers[1].node_id, config.cluster.peers[1].address.as_str()), (2, "[::1]:7102"));
 }
 
@@ -249,18 +249,11 @@ fn config_show_names_the_source_of_each_value_that_is_not_built_in() {
 }
 
 #[test]
-fn by_default_links_are_created_without_a_key_only_in_dev_on_loopback() {
-    let allowed = |role, listen: &str, setting: &str| {
-        let variables = [("STINT_HTTP__LISTEN", listen), ("STINT_AUTH__ANONYMOUS_CREATE", setting)];
-        let case = Case { role: Some(role), environment: &variables, ..Case::default() };
-        case.load().config.anonymous_create(role)
+fn links_need_a_key_unless_the_setting_is_true() {
+    let allowed = |setting| {
+        environment(&[("STINT_AUTH__ANONYMOUS_CREATE", setting)]).load().config.auth.anonymous_create.is_allowed()
     };
-    assert!(allowed(Role::Dev, "127.0.0.1:0", "auto"));
-    assert!(allowed(Role::Dev, "[::1]:0", "auto"));
-    assert!(!allowed(Role::Dev, "0.0.0.0:0", "auto"));
-    assert!(!allowed(Role::Serve, "127.0.0.1:0", "auto"));
-    assert!(allowed(Role::Serve, "0.0.0.0:0", "true"));
-    assert!(!allowed(Role::Dev, "127.0.0.1:0", "false"));
+    assert_eq!(["auto", "false", "true"].map(allowed), [false, false, true]);
 }
 
 #[test]

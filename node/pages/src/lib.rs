@@ -56,8 +56,8 @@ fn console() -> Router<Arc<IdApi>> {
     ids::routes().merge(pools::routes()).merge(cluster::routes())
 }
 
-/// Whose links the pages list by default. In `stint dev`, admins also see anonymous links, because people create links
-/// there before they sign in.
+/// Whose links the pages list by default. In `stint dev`, admins also see anonymous links, because that is usually
+/// one person, who may have created them before signing in.
 fn own_links(api: &Api, caller: Caller) -> Whose {
     let is_founder = caller.owner == OwnerId::ADMIN && caller.scopes.allow(Scope::Admin);
     if api.settings.lists_anonymous && is_founder { Whose::OwnAndAnonymous } else { Whose::Own }

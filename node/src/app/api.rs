@@ -7,13 +7,12 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::http::StatusCode;
 use metrics::Counter;
-use stint_api::http::access::anonymous::Anonymous;
 use stint_api::http::access::sessions::Sessions;
 use stint_api::http::limits::LimitedClients;
 use stint_api::http::limits::capacity::Capacity;
 use stint_api::http::state::{HttpSettings, IdApi, RequestIds};
 use stint_api::problem::Failures;
-use stint_config::{AnonymousCreate, Config, Role};
+use stint_config::{Config, Role};
 use stint_id_sources::blocks::BlockOptions;
 use stint_id_sources::raft::{RaftIdOptions, RaftIds};
 use stint_id_sources::snowflake::SnowflakeIds;
@@ -212,11 +211,8 @@ pub(super) fn http_settings(config: &Config, role: Role, ports: &Ports) -> anyho
         home_url: config.links.home_url.clone(),
         unknown_url: config.links.unknown_url.clone(),
         expired_url: config.links.expired_url.clone(),
-        anonymous_create: match config.auth.anonymous_create {
-            _ if !config.anonymous_create(role) => Anonymous::Nobody,
-            AnonymousCreate::Auto => Anonymous::Local,
-            _ => Anonymous::Everybody,
-        },
+        anonymous_create: config.auth.anonymous_create.is_allowed(),
+        admin_key_file: None,
         lists_anonymous: role == Role::Dev,
         country_header: config.clicks.country_header.clone(),
         sso_label: config.sso.issuer.is_some().then(|| config.sso.label.to_string()),

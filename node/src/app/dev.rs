@@ -71,7 +71,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
     let https_address = ports.https_address;
     let link_settings = LinkSettings::read(config, address, https_address)?;
-    let settings = http_settings(config, Role::Dev, &ports)?;
+    let mut settings = http_settings(config, Role::Dev, &ports)?;
     let keys = configured_keys(config)?;
     let dir = DataDir::open(&config.cluster.data_dir)?;
     // Reads the code key before anything is written, so that a missing one is reported in time.
@@ -85,6 +85,11 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
 
     let ids = Arc::new(start_ids(config, &group, &store, &registry, &background, &runtime));
     let (health, storage) = watch_health(&store, &group, &ids, &background).await;
+    let admin_key_file = config.auth.admin_key.is_none().then(|| dir.admin_key_file());
+    // The visitors of a public site needn't learn the server's paths.
+    if settings.is_local {
+        settings.admin_key_file = admin_key_file.as_ref().map(|file| file.display().to_string());
+    }
     let clock_guard = ClockGuard::open(dir.last_cleanup(), Arc::clone(&runtime.clock));
     let mut known = NodeComponents::new("dev".to_owned(), &registry, Some(group.clone()));
     known.cleanup_warnings.push(clock_guard.warnings());
@@ -131,7 +136,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
         public_url,
         admin_key_is_new: admin_key.new,
         admin_key: Secret::new(admin_key.text),
-        admin_key_file: config.auth.admin_key.is_none().then(|| dir.admin_key_file()),
+        admin_key_file,
         frontend,
         background,
         group,

@@ -61,6 +61,9 @@ const BARRIERS: &str = "return axe.run({ resultTypes: ['violations'] }).then(({ 
     .filter(({ impact }) => impact === 'serious' || impact === 'critical') \
     .map(({ help, nodes }) => `${help}: ${nodes.map(({ html }) => html).join(' ')}`))";
 
+/// Lets visitors create links without signing in.
+const OPEN: (&str, &str) = ("STINT_AUTH__ANONYMOUS_CREATE", "true");
+
 /// The short URL in the QR code on the page, without the marker for scans.
 async fn read_qr_code(browser: &Chromium) -> String {
     const WIDTH: usize = 300;
@@ -74,7 +77,7 @@ async fn read_qr_code(browser: &Chromium) -> String {
 #[tokio::test]
 async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascript() {
     let dir = tempfile::tempdir().unwrap();
-    let program = Program::start(dir.path()).await;
+    let program = Program::start_with_flags(dir.path(), &[], &[OPEN]).await;
     program.client().create(&json!({ "url": "https://example.com/" })).await;
     program.client().put("/api/v1/domains/127.0.0.1", &json!({ "action": "allow" })).await;
     let browser = Chromium::start(&program.base).await;
@@ -324,7 +327,7 @@ async fn inspect_people(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     let link = browser.run("return document.querySelector('#secret').textContent", &[]).await;
     browser.open(link.as_str().and_then(|link| link.get(link.find("/ui/")?..)).unwrap()).await;
     inspect("an invitation").await;
-    step(&[("Your name", long), ("New password", "three long words")], "Join", "Sign out").await;
+    step(&[("Your name", long), ("New password", "three long words")], "Join", "Sign out everywhere").await;
     browser.run("document.querySelector('.who').open = true", &[]).await;
     inspect("the menu of a person").await;
     step(&[], "Your account", "Change password").await;
@@ -394,7 +397,7 @@ async fn axe_core() -> String {
 #[tokio::test]
 async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     let dir = tempfile::tempdir().unwrap();
-    let program = Program::start_with_flags(dir.path(), &[], &SINGLE_SIGN_ON).await;
+    let program = Program::start_with_flags(dir.path(), &[], &[&SINGLE_SIGN_ON[..], &[OPEN]].concat()).await;
     let long = fill_pages(&program.client()).await;
     let axe = axe_core().await;
     let browser = Chromium::start(&program.base).await;

@@ -11,7 +11,7 @@ use crate::support::{Browser, Client, TestNode, addresses, free_address};
 async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
     let address = free_address();
     let public_url = format!("http://{address}/s");
-    let node = TestNode::start_with(&[("http.public_url", &public_url)]).await;
+    let node = TestNode::start_with(&[("http.public_url", &public_url), ("auth.anonymous_create", "true")]).await;
     let _nginx = Nginx::strip(&address, "/s", &node.node.address.to_string()).await;
     let proxy = Client::new(format!("http://{address}"), Some(&node.key));
     let (visitor, mut signed_in) = (Browser::new(&proxy), Browser::new(&proxy.below("/s")));
@@ -73,6 +73,18 @@ async fn proxy_to(next: &str, directives: &str) -> (Nginx, String) {
 }
 
 #[tokio::test]
+async fn nobody_creates_links_without_a_key_behind_a_bare_proxy() {
+    let node = TestNode::start().await;
+    let (_nginx, address) = proxy_to(&node.node.address.to_string(), "").await;
+    let visitor = Client::new(format!("http://{address}"), None);
+    let link = json!({ "url": "https://example.com/" });
+    visitor.try_create(&link).await.problem(401, "unauthorized");
+    let sent = Browser::new(&visitor).send("/ui/shorten", &[], &[("url", "https://example.com/")]).await;
+    assert!(sent.header("location").starts_with("/login"), "{sent:?}");
+    visitor.with_key(Some(&node.key)).create(&link).await;
+}
+
+#[tokio::test]
 async fn wrong_passwords_are_limited_behind_one_proxy_and_keep_nobody_out_behind_two() {
     let node = TestNode::start().await;
     Browser::signed_in(&node.client(), &node.key).await.add("known@example.com", "editor").await;
@@ -86,7 +98,7 @@ async fn wrong_passwords_are_limited_behind_one_proxy_and_keep_nobody_out_behind
     let (_inner, inner) = proxy_to(&node.node.address.to_string(), &forwarding("x-inner-peer")).await;
     let (_outer, outer) = proxy_to(&inner, &forwarding("x-outer-peer")).await;
     let sign_in = async |proxy: &str, peers: &[(&str, &str)], password: &str| {
-        let mut browser = Browser::new(&Client::new(format!("http://{proxy}"), None));
+        let browser = Browser::new(&Client::new(format!("http://{proxy}"), None));
         browser.send("/login", peers, &[("address", "known@example.com"), ("password", password)]).await.status
     };
 

@@ -37,6 +37,11 @@ impl TestNode {
         Self::start_with(&[]).await
     }
 
+    /// Starts a node on which visitors can create links.
+    pub(crate) async fn start_open() -> Self {
+        Self::start_with(&[("auth.anonymous_create", "true")]).await
+    }
+
     /// Starts a node with some settings, as `(key, value)`.
     pub(crate) async fn start_with(settings: &[(&'static str, &str)]) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");

@@ -1,6 +1,5 @@
 //! What a sender presents besides an API key: sessions, a sign-on in progress and cursors, or nothing.
 
-pub mod anonymous;
 pub mod cursor;
 mod sealer;
 pub mod sessions;

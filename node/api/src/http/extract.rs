@@ -249,7 +249,7 @@ pub async fn creator(parts: &mut Parts, api: &Arc<Api>) -> Result<Creator, Probl
         Some(Authenticated { identity, credential }) => {
             Ok(Creator::new(limits, Author::writing(&Permit::new(identity)?), credential))
         }
-        None if api.settings.anonymous_create.includes(&parts.uri, &parts.headers) => {
+        None if api.settings.anonymous_create => {
             Ok(Creator::anonymous(limits, parts.extensions.get::<Sender>().map(|sender| sender.0)))
         }
         None => Err(Problem::new(

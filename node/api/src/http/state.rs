@@ -46,7 +46,6 @@ use stint_telemetry::metrics::{HttpMetrics, LinkMetrics, SignInMetrics};
 use stint_telemetry::traces::Traces;
 use tokio_util::sync::CancellationToken;
 
-use super::access::anonymous::Anonymous;
 use super::access::cursor::Cursors;
 use super::access::sessions::Sessions;
 use super::access::sso::Sso;
@@ -197,8 +196,10 @@ pub struct HttpSettings {
     pub unknown_url: Option<TargetUrl>,
     /// Where visitors of expired and used-up links are sent.
     pub expired_url: Option<TargetUrl>,
-    /// Who may create links without a key.
-    pub anonymous_create: Anonymous,
+    /// Whether anybody may create links without a key.
+    pub anonymous_create: bool,
+    /// The file with the admin key, which the sign-in page names.
+    pub admin_key_file: Option<String>,
     /// Whether the pages list links that were created without an API key together with the team `admin`'s links.
     pub lists_anonymous: bool,
     /// The header in which a trusted proxy names the visitor's country.

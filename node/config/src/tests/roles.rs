@@ -314,20 +314,6 @@ fn each_role_warns_of_exactly_the_changed_settings_that_it_does_not_use() {
 }
 
 #[test]
-fn links_need_a_key_if_other_machines_can_create_them() {
-    for (environment, expected) in [
-        (&[][..], true),
-        (&[("STINT_HTTP__PUBLIC_URL", "http://localhost:8080")], true),
-        (&[("STINT_HTTP__PUBLIC_URL", "https://sho.rt")], false),
-        (&[("STINT_HTTP__LISTEN", "0.0.0.0:8080")], false),
-        (&[("STINT_HTTP__PUBLIC_URL", "https://sho.rt"), ("STINT_AUTH__ANONYMOUS_CREATE", "true")], true),
-    ] {
-        let loaded = Case { role: Some(Role::Dev), environment, ..Case::default() }.load();
-        assert_eq!(loaded.config.anonymous_create(Role::Dev), expected, "{environment:?}");
-    }
-}
-
-#[test]
 fn a_collector_that_can_not_be_used_is_named_in_a_warning() {
     let (endpoint, url) = ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318");
     let about_traces = |environment: &[(&str, &str)]| {

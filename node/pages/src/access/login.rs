@@ -65,6 +65,7 @@ struct Login {
     cookie: &'static str,
     is_cookie_secure: bool,
     https_port: Option<u16>,
+    admin_key_file: Option<String>,
 }
 
 /// What the page asks for.
@@ -129,6 +130,7 @@ impl Login {
             cookie: api.sessions.cookie,
             is_cookie_secure: api.settings.public_url.starts_with("https:"),
             https_port: api.settings.https_port,
+            admin_key_file: api.settings.admin_key_file.clone(),
         }
     }
 }

@@ -75,18 +75,13 @@ struct Submission {
     needs_password: String,
 }
 
-async fn show(
-    State(api): State<Arc<Api>>,
-    session: Option<Session>,
-    zone: Zone,
-    request: Request,
-) -> Result<Response, Problem> {
+async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone) -> Result<Response, Problem> {
     Ok(match (&api.settings.home_url, session) {
         (Some(url), None) => send_to(url),
         (_, Some(session)) if session.permit::<ReadLinks>().is_ok() => links::first_page(&api, &session, &zone).await?,
         (_, Some(session)) => page(StatusCode::OK, &Home::empty(&api, Some(&session), &zone).await),
         (None, None) => {
-            let can_create = api.settings.anonymous_create.includes(request.uri(), request.headers());
+            let can_create = api.settings.anonymous_create;
             page(StatusCode::OK, &Home { can_create, ..Home::empty(&api, None, &zone).await })
         }
     })
@@ -124,7 +119,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     let (mut parts, body) = request.into_parts();
     refuse_other_sites(&api, &parts.headers)?;
     let session = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, &api).await?;
-    if session.is_none() && !api.settings.anonymous_create.includes(&parts.uri, &parts.headers) {
+    if session.is_none() && !api.settings.anonymous_create {
         return Ok(signed_out(&api, &parts, body).await);
     }
     let creator = match SingleLinkCreator::from_request_parts(&mut parts, &api).await {

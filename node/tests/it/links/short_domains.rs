@@ -164,7 +164,7 @@ async fn the_host_counts_in_any_spelling_and_a_forwarded_one_only_from_a_trusted
 
 #[tokio::test]
 async fn only_its_teams_use_a_domain_and_a_closed_one_keeps_answering() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let (admin, ours, theirs) = (node.client(), node.client_of("a", &LINKS).await, node.client_of("b", &LINKS).await);
     let team = ours.create(&link(None, None, "first")).await["owner_id"].clone();
     register(&admin, GO, &json!({ "teams": [team] })).await;

@@ -70,7 +70,7 @@ async fn every_problem_has_a_page() {
 
 #[tokio::test]
 async fn the_front_page_has_a_form_for_new_links() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let page = node.visitor().get("/").await;
     assert!(page.text().contains("<form id=\"shorten\" method=\"post\""), "{}", page.text());
     let script = node.visitor().get("/static/stint.js").await;

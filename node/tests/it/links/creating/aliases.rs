@@ -113,7 +113,7 @@ async fn a_percent_encoded_alias_leads_to_the_same_link() {
 
 #[tokio::test]
 async fn an_alias_of_a_deleted_link_is_never_given_to_another_owner() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     for alias in ["short", "one-in-the-table"] {
         node.client().create(&json!({ "url": "https://example.com/", "alias": alias })).await;
         assert_eq!(node.client().delete(&format!("/api/v1/links/{alias}")).await.status, 204);

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Client, TestNode, eventually, in_parallel};
+use crate::support::{TestNode, eventually, in_parallel};
 
 #[tokio::test]
 async fn a_link_is_created_with_a_code_of_seven_characters_and_followed() {
@@ -22,7 +22,7 @@ async fn a_link_is_created_with_a_code_of_seven_characters_and_followed() {
 
 #[tokio::test]
 async fn the_same_plain_url_of_the_same_owner_is_reused() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let client = node.client();
     let body = json!({ "url": "https://example.com/reused" });
     let first = client.create(&body).await;
@@ -156,39 +156,19 @@ async fn an_idempotent_repeat_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn creating_without_a_key_is_allowed_on_loopback_unless_it_is_switched_off() {
+async fn creating_needs_a_key_unless_a_setting_allows_it_without() {
     let body = json!({ "url": "https://example.com/" });
-    let open = TestNode::start().await;
+    let open = TestNode::start_open().await;
     let link = open.visitor().create(&body).await;
     assert_eq!(link["owner_id"], 0);
-    let closed = TestNode::start_with(&[("auth.anonymous_create", "false")]).await;
-    closed.visitor().post("/api/v1/links", &body).await.problem(401, "unauthorized");
     let wrong = open.client().with_key(Some("stint_wrong"));
     wrong.post("/api/v1/links", &body).await.problem(401, "unauthorized");
-}
 
-#[tokio::test]
-async fn a_request_through_a_local_proxy_needs_a_key_by_default() {
-    let body = json!({ "url": "https://example.com/" });
-    let (default, open) = (TestNode::start().await, TestNode::start_with(&[("auth.anonymous_create", "true")]).await);
-    for (header, is_local) in [
-        (("host", "LOCALHOST:8080"), true),
-        (("host", "stint.localhost"), true),
-        (("host", "127.0.0.2"), true),
-        (("host", "[::1]:8080"), true),
-        (("host", "sho.rt"), false),
-        (("host", "localhost.sho.rt:8080"), false),
-        (("x-forwarded-for", "127.0.0.1"), false),
-        (("x-forwarded-proto", "https"), false),
-        (("forwarded", "for=192.0.2.1"), false),
-        (("x-real-ip", "192.0.2.1"), false),
-        (("via", "1.1 Caddy"), false),
-    ] {
-        let creates = async |client: Client| client.post_with("/api/v1/links", &[header], &body).await.status != 401;
-        assert_eq!(creates(default.visitor()).await, is_local, "{header:?}");
-        assert_eq!(default.visitor().get_with("/", &[header]).await.text().contains(r#"name="url""#), is_local);
-        assert!(creates(default.client()).await && creates(open.visitor()).await, "{header:?}");
-    }
+    let default = TestNode::start().await;
+    default.visitor().post("/api/v1/links", &body).await.problem(401, "unauthorized");
+    assert!(!default.visitor().get("/").await.text().contains(r#"name="url""#));
+    let key_file = default.dir.path().join("data/admin.key");
+    assert!(default.visitor().get("/login").await.text().contains(key_file.to_str().unwrap()));
 }
 
 #[tokio::test]

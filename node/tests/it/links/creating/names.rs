@@ -40,7 +40,7 @@ async fn punctuation_after_a_link_is_ignored() {
 
 #[tokio::test]
 async fn with_the_setting_the_case_of_aliases_is_ignored_and_collisions_are_refused() {
-    let node = TestNode::start_with(&[("links.ignore_case", "true")]).await;
+    let node = TestNode::start_with(&[("auth.anonymous_create", "true"), ("links.ignore_case", "true")]).await;
     let client = node.client();
     for (alias, typed) in [("Sale", "sALE"), ("Spring-Sale", "spring-sale"), ("Весна", "ВЕСНА")] {
         client.create(&named(alias, URL)).await;
@@ -91,7 +91,7 @@ async fn aliases_can_have_slashes_dots_and_other_scripts_but_not_imitate_others(
 
 #[tokio::test]
 async fn an_owner_can_have_names_that_look_alike_and_all_stay_protected() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let (owner, stranger) = (node.client_of("owner", &LINKS).await, node.client_of("stranger", &LINKS).await);
     owner.create(&named("modern", URL)).await;
     owner.create(&named("modem", OTHER)).await;
@@ -177,7 +177,7 @@ async fn a_restored_link_lists_exactly_the_names_that_work() {
 
 #[tokio::test]
 async fn an_owner_restores_names_date_and_clicks_but_gets_no_more_names_than_by_renaming() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let owner = node.client().of_owner("owner", &LINKS).await;
     let restored = |alias: &str, restore: Value| json!({ "url": URL, "alias": alias, "restore": restore });
     let history =
@@ -334,7 +334,7 @@ async fn a_deleted_link_is_lost_after_30_days() {
 
 #[tokio::test]
 async fn the_same_url_and_alias_return_the_link_unless_it_would_behave_differently() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let client = node.client();
     for alias in ["sale", "spring-sale"] {
         let link = client.create(&json!({ "url": URL, "alias": alias, "title": "Sale" })).await;

@@ -73,7 +73,7 @@ async fn a_change_adds_names_in_one_version_or_changes_nothing() {
 
 #[tokio::test]
 async fn only_those_who_could_rename_a_link_give_it_names_and_the_form_says_which_is_taken() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let request = json!({ "url": URL, "other_names": ["offer"] });
     node.visitor().try_create(&request).await.problem(403, "forbidden");
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;

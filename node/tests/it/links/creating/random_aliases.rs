@@ -38,7 +38,7 @@ async fn each_request_gets_a_new_readable_name_and_a_repeated_one_gets_the_same(
 
 #[tokio::test]
 async fn a_used_up_length_is_an_error_even_if_the_names_could_be_reused_or_reclaimed() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let admin = node.client();
     node.visitor().try_create(&json!({ "url": URL, "alias_length": 4 })).await.problem(403, "forbidden");
     register(&admin, "go.example", &json!({})).await;

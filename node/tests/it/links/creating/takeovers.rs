@@ -106,7 +106,7 @@ async fn the_paths_below_a_name_never_fall_to_a_shorter_name_of_another_owner() 
 
 #[tokio::test]
 async fn clients_without_a_key_take_no_paths_from_each_other() {
-    let node = TestNode::start_with(&[("links.ignore_case", "true")]).await;
+    let node = TestNode::start_with(&[("auth.anonymous_create", "true"), ("links.ignore_case", "true")]).await;
     let visitor = node.visitor();
     let code = generated_code(&visitor, 0).await;
     visitor.create(&forwarding(1, Some(&format!("{}/login", other_case(&code))))).await;

@@ -108,7 +108,7 @@ async fn a_link_with_equal_tags_is_reused_on_request() {
 
 #[tokio::test]
 async fn shortening_a_short_url_returns_its_link_and_reveals_no_more_than_a_visit() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let link = node.client().create(&json!({ "url": "https://example.com/", "alias": "é/1", "title": "Mine" })).await;
     let request = json!({ "url": link["short_url"] });
     let own = node.client().try_create(&request).await;

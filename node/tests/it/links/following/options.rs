@@ -12,7 +12,7 @@ const IPHONE: (&str, &str) = ("user-agent", "Mozilla/5.0 (iPhone; CPU iPhone OS 
 
 #[tokio::test]
 async fn the_query_and_a_longer_path_are_passed_on_if_the_link_says_so() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let client = node.client();
     let url = "https://example.com/wiki/?ref=us#top";
     client.create(&json!({ "url": url, "alias": "w" })).await;
@@ -126,7 +126,7 @@ async fn a_new_password_applies_on_all_nodes_and_only_its_hash_is_stored() {
 
 #[tokio::test]
 async fn guessing_passwords_is_limited_and_expensive_hashes_are_refused() {
-    let node = TestNode::start_with(&[("http.limits.guess", "2/1h")]).await;
+    let node = TestNode::start_with(&[("auth.anonymous_create", "true"), ("http.limits.guess", "2/1h")]).await;
     node.client().create(&json!({ "url": URL, "alias": "s", "password": "right" })).await;
     for (password, status) in [("a", 401), ("right", 302), ("b", 401), ("c", 429), ("right", 429)] {
         assert_eq!(node.visitor().get_with("/s", &[("x-link-password", password)]).await.status, status);

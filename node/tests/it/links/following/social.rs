@@ -84,7 +84,7 @@ async fn a_preview_reveals_no_target_uses_no_visit_and_ends_with_the_link() {
 
 #[tokio::test]
 async fn anonymous_links_get_no_preview_and_bad_values_name_their_field() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let request = json!({ "url": URL, "social": { "title": "Your bank" } });
     node.visitor().try_create(&request).await.problem(403, "forbidden");
     node.visitor().create(&json!({ "url": URL, "alias": "sale" })).await;

@@ -10,7 +10,7 @@ use crate::support::{Browser, TestNode, eventually, in_parallel, run};
 const CODE_KEYS: [&str; 2] = ["000102030405060708090a0b0c0d0e0f", "0f0e0d0c0b0a09080706050403020100"];
 
 async fn start(code_key: &str) -> TestNode {
-    TestNode::start_with(&[("codes.key", code_key)]).await
+    TestNode::start_with(&[("codes.key", code_key), ("auth.anonymous_create", "true")]).await
 }
 
 /// Runs a command against the node with the admin key, and returns its output.

@@ -198,7 +198,7 @@ async fn a_form_that_is_foreign_empty_or_too_large_imports_nothing() {
 
 #[tokio::test]
 async fn several_urls_on_the_front_page_become_one_link_only_if_the_visitor_says_so() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let mut visitor = Browser::new(&node.client());
     let url = "https://a.example/https://b.example/";
     says(&visitor.submit("/ui/shorten", &[("url", url)]).await, 422, "Sign in and import");

@@ -74,7 +74,7 @@ async fn an_import_does_what_its_dry_run_has_shown_and_keeps_names_protection_an
 
 #[tokio::test]
 async fn nothing_is_created_if_a_name_would_be_lost_or_a_date_misread() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let dates = "url,expires\nhttps://example.net/a,\nhttps://example.net/b,03/04/2041\n";
     for (key, file, cause) in [
         (&String::new(), TABLE, "line 2: column \"Link\": without an API key"),

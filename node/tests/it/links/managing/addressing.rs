@@ -66,7 +66,7 @@ async fn the_other_names_of_a_deleted_link_get_a_new_target_only_on_request() {
 
 #[tokio::test]
 async fn a_link_from_before_the_first_sign_in_is_in_the_bin() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     node.visitor().create(&link(None, Some("mine"), "my-first")).await;
     node.client().post("/api/v1/links/mine/bin", &json!({})).await;
     assert!(

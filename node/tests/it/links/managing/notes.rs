@@ -47,7 +47,7 @@ async fn notes_are_kept_found_recorded_restored_and_erased() {
 
 #[tokio::test]
 async fn nobody_outside_the_team_sees_notes_and_a_request_with_notes_gets_its_own_link() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
     let plain = shop.create(&json!({ "url": URL })).await;
     assert_ne!(shop.create(&json!({ "url": URL, "notes": NOTES })).await["code"], plain["code"]);

@@ -100,7 +100,7 @@ async fn only_forms_from_own_pages_are_kept_and_what_was_confirmed_is_asked_agai
 
 #[tokio::test]
 async fn a_url_in_brackets_is_one_link_and_pages_for_visitors_have_no_bar() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let mut visitor = Browser::new(&node.visitor());
     for (number, (open, close)) in [("<", ">"), ("<", ">."), ("“", "”"), ("(", ")")].into_iter().enumerate() {
         let (url, alias) = (format!("{open}https://example.com/a_(b){close}"), format!("link-{number}"));

@@ -13,7 +13,7 @@ const HTML: &str = "text/html; charset=utf-8";
 
 #[tokio::test]
 async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
-    let node = TestNode::start_with(&[("auth.anonymous_create", "false")]).await;
+    let node = TestNode::start().await;
     let mut browser = Browser::new(&node.client());
     let (front, sign_in) = (browser.open("/").await, browser.open("/login").await);
     assert!(!front.text().contains("name=\"url\"") && addresses(&front).contains(&"/login".to_owned()), "{front:?}");
@@ -57,7 +57,7 @@ async fn a_custom_link_has_the_name_last_day_and_tags_from_the_form() {
 
 #[tokio::test]
 async fn a_form_on_another_site_changes_nothing() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let (visitor, own) = (Browser::new(&node.client()), format!("http://{}", node.node.address));
     let signed_in = Browser::signed_in(&node.client(), &node.key).await;
     let foreign = [

@@ -51,7 +51,7 @@ async fn several_tags_in_any_case_are_counted_and_select_all_means_all_that_matc
 
 #[tokio::test]
 async fn links_that_were_made_in_stint_dev_before_signing_in_are_in_the_admins_list_only() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     node.visitor().create(&json!({ "url": "https://example.com/", "alias": "early-bird" })).await;
     node.client().create(&json!({ "url": "https://example.com/", "alias": "signed" })).await;
     let admin = Browser::signed_in(&node.client(), &node.key).await;

@@ -60,7 +60,7 @@ async fn an_address_shows_only_its_own_clicks_and_nothing_after_it_was_revoked()
 
 #[tokio::test]
 async fn a_campaign_can_not_be_shared_and_only_admins_find_the_shares_of_anonymous_links() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     node.visitor().create(&json!({ "url": "https://example.com/", "alias": "nobody" })).await;
     let (mut admin, (editor, _)) =
         (Browser::signed_in(&node.client(), &node.key).await, Browser::of_shop(&node.client()).await);

@@ -86,7 +86,7 @@ async fn a_page_ends_at_two_mebibytes_and_the_next_one_continues_there() {
 
 #[tokio::test]
 async fn unfinished_forms_of_strangers_leave_memory_for_requests_with_a_key() {
-    let node = TestNode::start_with(&[("http.request_timeout", "50s")]).await;
+    let node = TestNode::start_with(&[("auth.anonymous_create", "true"), ("http.request_timeout", "50s")]).await;
     let (address, client) = (node.node.address.to_string(), node.client());
     client.post("/api/v1/namespaces", &json!({ "name": "orders" })).await;
     let mut forms = Vec::new();
@@ -105,7 +105,12 @@ async fn unfinished_forms_of_strangers_leave_memory_for_requests_with_a_key() {
 #[tokio::test]
 async fn a_visitor_over_a_rate_limit_is_refused_before_the_form_arrives() {
     use tokio::io::AsyncReadExt as _;
-    let node = TestNode::start_with(&[("http.limits.follow", "1/1h"), ("http.limits.anonymous", "1/1h")]).await;
+    let node = TestNode::start_with(&[
+        ("auth.anonymous_create", "true"),
+        ("http.limits.follow", "1/1h"),
+        ("http.limits.anonymous", "1/1h"),
+    ])
+    .await;
     let code = create(&node.visitor(), "https://example.com/").await;
     node.visitor().location(&code).await;
     for path in ["/ui/shorten", "/anything", "/ui/report", &format!("/api/v1/links/{code}/reports")] {
@@ -144,7 +149,7 @@ async fn searches_that_hang_keep_two_connections_even_if_their_clients_hang_up()
 #[tokio::test]
 async fn an_owner_sets_a_password_while_many_strangers_wait_for_theirs() {
     const STRANGERS: usize = 60;
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let (client, visitor, done) = (node.client(), node.visitor(), AtomicUsize::new(0));
     let code = create(&client, "https://example.com/").await;
     let creating = in_parallel(STRANGERS, 0..STRANGERS, async |_| {

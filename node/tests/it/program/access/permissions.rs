@@ -106,7 +106,7 @@ async fn new_key(node: &TestNode, body: &Value) -> String {
 #[tokio::test]
 async fn each_operation_needs_exactly_its_scope() {
     let address = free_address();
-    let node = TestNode::start_with(&[("auth.anonymous_create", "false"), ("resp.listen", &address)]).await;
+    let node = TestNode::start_with(&[("resp.listen", &address)]).await;
     let mut documented = BTreeSet::new();
     for (path, methods) in node.client().get("/openapi.json").await.json()["paths"].as_object().unwrap() {
         let Some(path) = path.strip_prefix("/api/v1") else { continue };

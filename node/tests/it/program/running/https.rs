@@ -93,14 +93,6 @@ async fn it_has_the_routes_of_the_plain_port_with_secure_cookies_and_its_own_add
 }
 
 #[tokio::test]
-async fn strangers_create_no_links_if_only_the_https_port_is_exposed() {
-    for (listen, status) in [("127.0.0.1:0", 201), ("0.0.0.0:0", 401)] {
-        let site = Site::start(&valid(), &[("https.listen", listen)]).await;
-        assert_eq!(site.node.visitor().try_create(&json!({ "url": "https://example.com/" })).await.status, status);
-    }
-}
-
-#[tokio::test]
 async fn silent_clients_hold_up_neither_other_handshakes_nor_the_stop() {
     let files = valid();
     let site = Site::start(&files, &[("http.header_timeout", "10m")]).await;

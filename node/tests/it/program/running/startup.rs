@@ -151,12 +151,12 @@ async fn status_of_curl(banner: &str) -> (String, String) {
 async fn the_printed_curl_line_works_with_a_configured_key_and_with_a_quote_in_the_path() {
     let dir = tempfile::tempdir().unwrap();
     let key = [("STINT_ADMIN_KEY", "an-admin-key-of-its-own")];
-    let (_child, text) = banner(&dir.path().join("configured"), &[], &key).await;
+    let open = [key[0], ("STINT_AUTH__ANONYMOUS_CREATE", "true")];
+    let (_child, text) = banner(&dir.path().join("open"), &[], &open).await;
     let (status, line) = status_of_curl(&text).await;
     assert!(status.starts_with("20") && !line.contains("Authorization"), "{status} {line}");
 
-    let settings = [key[0], ("STINT_AUTH__ANONYMOUS_CREATE", "false")];
-    let (_child, text) = banner(&dir.path().join("closed"), &[], &settings).await;
+    let (_child, text) = banner(&dir.path().join("closed"), &[], &key).await;
     assert!(text.contains("Bearer <your admin key>") && text.contains("insert your admin key"), "{text}");
     assert!(!text.contains(key[0].1), "a configured key is not shown");
     let (status, _) = status_of_curl(&text.replace("<your admin key>", key[0].1)).await;
@@ -164,7 +164,7 @@ async fn the_printed_curl_line_works_with_a_configured_key_and_with_a_quote_in_t
 
     let quoted = dir.path().join("it's $HOME");
     Program::start(&quoted).await.kill().await;
-    let (_child, text) = banner(&quoted, &[], &[settings[1]]).await;
+    let (_child, text) = banner(&quoted, &[], &[]).await;
     let (status, line) = status_of_curl(&text).await;
     assert!(status.starts_with("20"), "{status} {line}");
 }

@@ -70,7 +70,7 @@ async fn a_link_changes_its_team_with_all_names_and_past_totals_stay() {
 
 #[tokio::test]
 async fn a_hand_over_that_would_change_a_path_is_refused_with_the_way_out() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let (admin, teams) = (node.client(), teams(&node.client()).await);
     teams[0].create(&link("team", true)).await;
     teams[0].create(&link("team/wiki", false)).await;

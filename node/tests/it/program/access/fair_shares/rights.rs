@@ -32,7 +32,7 @@ async fn an_open_bulk_request_creates_nothing_after_its_key_is_revoked() {
 
 #[tokio::test]
 async fn a_key_of_the_owner_anonymous_sees_nothing_of_the_links_of_visitors() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_open().await;
     let link = node.visitor().create(&json!({ "url": "https://example.com/secret", "password": "sesame" })).await;
     let key = json!({ "name": "kiosk", "owner": "anonymous", "scopes": LINKS });
     let key = node.client().post("/api/v1/keys", &key).await.json();

@@ -154,7 +154,8 @@ fn is_allowed((role, rights): (&str, &str), needed: &str, request: &str) -> bool
 }
 
 async fn check_pages(shop: &Shop, browser: &Browser, role: (&str, &str)) {
-    for (route, needed, fields) in PAGES {
+    // Signing out needs no right, and would end the session.
+    for (route, needed, fields) in PAGES.into_iter().filter(|(route, ..)| *route != "POST /logout") {
         let request = format!("{route} {fields}");
         let (filled, link) = shop
             .fill(&request.replace("{host}", "other.example").replace("namespaces/{name}", "namespaces/orders"))
@@ -211,7 +212,7 @@ async fn check_api(shop: &Shop, browser: &Browser, role: (&str, &str)) {
 
 #[tokio::test]
 async fn each_route_and_page_needs_exactly_its_role() {
-    let node = TestNode::start_with(&[("auth.anonymous_create", "false")]).await;
+    let node = TestNode::start().await;
     let mut in_shop = Browser::in_new_team(&node.client(), &node.key, "shop").await;
     let mut elsewhere = Browser::in_new_team(&node.client(), &node.key, "press").await;
     let mut browsers = Vec::new();
