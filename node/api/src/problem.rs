@@ -100,7 +100,7 @@ impl Problem {
 
     /// Adds the cause, which is only logged.
     #[must_use]
-    pub(crate) fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
+    pub fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
         self.source = Some(Arc::new(source));
         self
     }

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use stint_api::format::{day, sentence};
 use stint_api::http::access::sessions::Ticket;
 use stint_api::http::account;
-use stint_api::http::error::Problem;
+use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
 use stint_api::http::html::fields::{SMALL_FORM, parse_fields, read_fields};
 use stint_api::http::html::form::refuse_other_sites;
@@ -197,8 +197,18 @@ async fn sign_out(
 ) -> Result<Response, Problem> {
     let (api, (parts, body)) = (&site.api, request.into_parts());
     refuse_other_sites(api, &parts.headers)?;
-    if let Some(session) = session {
-        Token::read(&read_fields(api, &parts.headers, body, SMALL_FORM).await?)?.check_session(&session)?;
+    if let Some(session) = &session {
+        Token::read(&read_fields(api, &parts.headers, body, SMALL_FORM).await?)?.check_session(session)?;
+    }
+    if let Some(person) = session.and_then(|session| session.person)
+        && let Some(database) = &site.database
+        && let Err(error) = database.people.sign_out(person.id).await
+    {
+        // The next user of this browser must not get the session, even if it can't be ended.
+        let detail = "you are signed out only in this browser, because the database can't be changed now; to end your \
+                      other sessions, sign in and out again later";
+        let problem = Problem::new(ProblemKind::Unavailable, detail).caused_by(error);
+        return Ok(([(header::SET_COOKIE, cookie(api, api.sessions.cookie, "", "/", 0))], problem).into_response());
     }
     Ok(go(api, "/", "", 0))
 }

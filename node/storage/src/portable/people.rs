@@ -267,6 +267,11 @@ impl<S: Statements> PeopleStore for Portable<S> {
         run(&self.0, "change a role", put, &[number(id.0), number(team.0), text(role.as_str())]).await
     }
 
+    async fn end_sessions(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError> {
+        let update = "UPDATE people SET stamp = $2 WHERE id = $1";
+        run(&self.0, "end the sessions of a person", update, &[number(id.0), number(stamp.0)]).await
+    }
+
     async fn end_rights(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError> {
         const END: &str = "end the rights of a person";
         let values = [number(id.0), number(stamp.0)];
@@ -292,7 +297,7 @@ impl<S: Statements> PeopleStore for Portable<S> {
                 run(&self.0, REMOVE, mark, &[id, number(team.0)]).await?;
             }
         }
-        run(&self.0, REMOVE, "UPDATE people SET stamp = $2 WHERE id = $1", &[id, number(stamp.0)]).await
+        self.end_sessions(person.id, stamp).await
     }
 
     async fn let_back_in(&self, id: PersonId, team: Option<OwnerId>) -> Result<(), StoreError> {

@@ -38,7 +38,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     admin.sees("People of marketing").await;
     join(&admin, &invite(&admin, "admin@example.com", "Team admin").await, "The Admin").await;
     join(&editor, &invite(&admin, "editor@example.com", "Editor").await, "The Editor").await;
-    editor.press("Sign out").await;
+    editor.press("Sign out everywhere").await;
     editor.press("Sign in").await;
     editor.fill("Email address", "editor@example.com").await;
     editor.fill("Password", PASSWORD).await;
@@ -128,5 +128,5 @@ async fn an_operator_finds_a_leaver_ends_their_access_and_tidies_up_the_teams() 
     operator.press("Rename team").await;
     operator.sees("is now called “store”").await;
     assert!(colleague.open("/ui/people").await.text().contains("People of <bdi>store</bdi>"));
-    assert_eq!(operator.end(&[]).await, [""; 0]);
+    assert_eq!(operator.end(&["/ui/people/1"]).await, [""; 0]);
 }

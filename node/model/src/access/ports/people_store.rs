@@ -125,6 +125,9 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// Gives a person a role in a team, unless they are marked as removed from it. `None` takes the role away.
     async fn set_role(&self, id: PersonId, team: OwnerId, role: Option<Role>) -> Result<(), StoreError>;
 
+    /// Replaces a person's stamp, which ends all their sessions.
+    async fn end_sessions(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError>;
+
     /// Takes all roles from a person, and replaces their stamp to end their sessions. Where the person is marked as
     /// removed, that mark stays.
     async fn end_rights(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError>;

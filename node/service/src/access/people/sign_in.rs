@@ -1,11 +1,12 @@
-//! Signing in with a password, and changing one's own name and password.
+//! Signing in with a password, signing out, and changing one's own name and password.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use stint_model::access::identity::{Credential, Identity, SESSION_LIFETIME};
-use stint_model::access::person::{Address, Person};
+use stint_model::access::person::{Address, Person, PersonId};
 use stint_model::access::rate::Client;
+use stint_model::ports::store_error::StoreError;
 use stint_model::values::label::Title;
 use stint_tasks::shares::Party;
 
@@ -52,6 +53,13 @@ impl ManagePeople {
         self.check_password(party, client, &address, person.as_ref(), password).await?;
         let credential = person.and_then(|person| Some(Credential::of(&person, person.first_team()?)));
         Ok(SignedIn { credential: credential.ok_or(PeopleError::WrongPassword)?, lifetime: SESSION_LIFETIME })
+    }
+
+    /// Ends all of a person's sessions. No node stores sessions, so one of them can't be ended alone.
+    pub async fn sign_out(&self, id: PersonId) -> Result<(), StoreError> {
+        let ended = self.store.end_sessions(id, self.new_stamp()).await;
+        self.known.forget(id);
+        ended
     }
 
     /// Changes the sender's name. If `seen` is set, it must match the current name.

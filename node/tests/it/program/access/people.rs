@@ -317,3 +317,25 @@ async fn a_lower_role_ends_a_live_stream_and_an_import() {
     assert_eq!(client.get("/after").await.status, 404);
     tokio::time::timeout(crate::support::DEADLINE, live.into_body().collect()).await.expect("the stream ends").unwrap();
 }
+
+#[tokio::test]
+async fn signing_out_ends_all_sessions_of_that_person_on_all_nodes() {
+    let fleet = Fleet::small(2).await;
+    let mut operator = Browser::signed_in(&fleet.client(0), &fleet.nodes[0].key).await;
+    let mut laptop = operator.add("editor@example.com", "editor").await;
+    let colleague = operator.add("colleague@example.com", "editor").await;
+    let mut phone = Browser::new(&fleet.client(1));
+    assert_eq!(phone.sign_in_as("editor@example.com", PASSWORD).await.status, 303);
+    let copy = laptop.clone();
+    says(&laptop.open("/ui/links").await, 200, "Sign out everywhere");
+    assert_eq!(laptop.submit("/logout", &[]).await.status, 303);
+    assert!(!copy.is_signed_in().await);
+    eventually("the other node ends the session", async || !phone.is_signed_in().await).await;
+    assert!(colleague.is_signed_in().await);
+
+    assert_eq!(laptop.sign_in_as("editor@example.com", PASSWORD).await.status, 303);
+    assert!(laptop.is_signed_in().await);
+    fleet.primary.execute_on("stint", "ALTER TABLE people ADD CHECK (false) NOT VALID");
+    says(&laptop.submit("/logout", &[]).await, 503, "signed out only in this browser");
+    assert!(!laptop.is_signed_in().await);
+}

@@ -155,7 +155,7 @@ fn is_allowed((role, rights): (&str, &str), needed: &str, request: &str) -> bool
 
 async fn check_pages(shop: &Shop, browser: &Browser, role: (&str, &str)) {
     // Signing out needs no right, and would end the session.
-    for (route, needed, fields) in PAGES.into_iter().filter(|(route, ..)| *route != "POST /logout") {
+    for (route, needed, fields) in PAGES.iter().filter(|(route, ..)| *route != "POST /logout") {
         let request = format!("{route} {fields}");
         let (filled, link) = shop
             .fill(&request.replace("{host}", "other.example").replace("namespaces/{name}", "namespaces/orders"))
