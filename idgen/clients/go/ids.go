@@ -114,8 +114,14 @@ type Config struct {
 	Timeout   time.Duration // how long one request to a server may take; by default 3 seconds
 }
 
-// String leaves out the key, for fmt and log. json.Marshal and slog's JSON handler print the key, so give them
-// config.String() instead of a Config.
+// MarshalJSON masks the key, for loggers such as slog's JSON handler. json.Unmarshal still reads it.
+func (c Config) MarshalJSON() ([]byte, error) {
+	type fields Config // without this method
+	c.Key = "***"
+	return json.Marshal(fields(c))
+}
+
+// String masks the key, for fmt and log.
 func (c Config) String() string {
 	return fmt.Sprintf("{Servers:%v Key:*** Namespace:%s Reserve:%v Timeout:%v}",
 		c.Servers, c.Namespace, c.Reserve, c.Timeout)
