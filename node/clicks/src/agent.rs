@@ -96,6 +96,11 @@ impl Agents {
 }
 
 impl Agent {
+    /// Whether this is a person's browser or an app that embeds one, and not a tool such as `curl`.
+    pub fn is_browser(&self) -> bool {
+        self.kind == AgentKind::Person && (self.browser.is_some() || self.system.is_some())
+    }
+
     /// Recognizes a client by its `User-Agent`.
     pub fn parse(text: &[u8]) -> Self {
         let text = &*String::from_utf8_lossy(&text[..text.len().min(MAX_LENGTH)]);

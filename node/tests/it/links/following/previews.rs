@@ -58,10 +58,23 @@ async fn a_one_time_link_is_still_there_for_the_person_after_previews_and_prefet
         assert_eq!(refused.header("cache-control"), "no-store", "the browser must not cache the refusal");
         assert!(!format!("{refused:?}").contains("secret"), "{header:?}: {refused:?}");
     }
-    let person = visitor.get_with("/once", &[("user-agent", PERSON)]).await;
+    let scanner = visitor.get_with("/once", &[("user-agent", PERSON), ("accept", "*/*")]).await;
+    assert!(scanner.text().contains("Continue") && !format!("{scanner:?}").contains("secret"), "{scanner:?}");
+    let person = visitor.get_with("/once?continue=1", &[("user-agent", PERSON)]).await;
     assert_eq!((person.status.as_u16(), person.header("location")), (302, SECRET));
     visitor.get("/once").await.problem(410, "link-used-up");
     visitor.get_with("/once", &[("user-agent", PREVIEWS[0])]).await.problem(410, "link-used-up");
+}
+
+#[tokio::test]
+async fn programs_follow_a_one_time_link_at_once_and_browsers_one_with_more_visits() {
+    let node = TestNode::start().await;
+    for (agent, max_visits) in [("curl/8.17.0", 1), ("python-requests/2.33.0", 1), ("", 1), (PERSON, 2)] {
+        let link = node.client().create(&json!({ "url": SECRET, "max_visits": max_visits })).await;
+        let path = format!("/{}", link["code"].as_str().unwrap());
+        let answer = node.visitor().get_with(&path, &[("user-agent", agent), ("accept", "text/html")]).await;
+        assert_eq!(answer.header("location"), SECRET, "{agent}");
+    }
 }
 
 #[tokio::test]

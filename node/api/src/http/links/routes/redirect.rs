@@ -103,7 +103,7 @@ pub(crate) struct PasswordForm {
         (status = 302, description = "Redirects to the target (the link or a setting can choose 301, 307 or 308)",
          headers(("Location" = String, description = "The target"), ("Cache-Control" = String))),
         (status = 200, description = "The preview, for a code with `+`. For a link with `max_visits`, HEAD and programs \
-         that preview links get a page with a button instead of the redirect. For a link with `social`, the crawlers of \
+         that preview links get a page with a button instead of the redirect, and so do browsers if it is 1. For a link with `social`, the crawlers of \
             chats get a page with Open Graph tags", content((LinkPreview = "application/json"),
          (String = "text/html"))),
         (status = 401, description = "`password-needed`, `password-wrong`", body = ProblemBody,
@@ -295,16 +295,16 @@ impl Attempt<'_> {
     /// A link may allow only one visit, and three kinds of request must not use it up. They only check that a visit is
     /// left:
     ///
-    /// - A bot, such as a chat that previews the link before its recipient clicks, gets a page with a button. With
-    ///   `confirm_limited`, everybody does. Pressing the button or sending the link's password shows that the visit is
-    ///   meant.
+    /// - A bot, such as a chat that previews the link before its recipient clicks, gets a page with a button. If the link
+    ///   has only one visit, so does a browser, because mail scanners pose as one. With `confirm_limited`, everybody
+    ///   does. Pressing the button or sending the link's password shows that the visit is meant.
     /// - `HEAD` gets that page too, because only a request that uses a visit may learn the target.
     /// - A request in TLS early data may be a replay, so it gets 425, and the client sends it again.
     async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
         let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
         let is_unlimited = link.content.as_ref().is_some_and(|content| content.limit.is_none());
         let is_deliberate = || is_confirmed(uri) || link.options().password_hash.is_some();
-        let is_trusted = || !api.settings.confirm_limited && agent(headers).kind != AgentKind::Bot;
+        let is_trusted = || !api.settings.confirm_limited && !may_open_unasked(&link, headers);
         let uses_up = *method != Method::HEAD && (is_unlimited || is_deliberate() || is_trusted());
         let may_be_replay = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
         let follow = api.resolve.follow(Arc::clone(&link), tier, uses_up && !may_be_replay).await;
@@ -366,6 +366,13 @@ impl Attempt<'_> {
         };
         record(self.api, visit, headers, uri, peer(self.request));
     }
+}
+
+/// Whether a request for a link with a limit may come from software that opens links before their recipients do.
+fn may_open_unasked(link: &Link, headers: &HeaderMap) -> bool {
+    let agent = agent(headers);
+    let is_one_time = link.content_or_blank().limit.is_some_and(|limit| limit.max == 1);
+    agent.kind == AgentKind::Bot || (is_one_time && agent.is_browser())
 }
 
 fn peer(request: &Parts) -> Option<IpAddr> {
