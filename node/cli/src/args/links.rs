@@ -199,11 +199,14 @@ pub struct ImportArgs {
     /// The file for the progress, to continue an interrupted import [default: FILE.stint-import; none for -]
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// Restore exported links with their codes, clicks, visits, expiry and creation times (other files always keep codes)
+    /// Restore exported links with their names, clicks, visits, expiry and creation times, as is the default
     #[arg(long)]
     pub keep_codes: bool,
+    /// Give the links of Stint's own export new codes, without their names, clicks and creation times
+    #[arg(long, conflicts_with_all = ["keep_codes", "keep_teams", "update"])]
+    pub new_codes: bool,
     /// Give each exported link to its team, which is created if necessary (needs the scope `admin`)
-    #[arg(long, requires = "keep_codes")]
+    #[arg(long)]
     pub keep_teams: bool,
     /// Change your team's links that have the names in the file, and bring back deleted ones
     #[arg(long, conflicts_with = "keep_teams")]

@@ -111,7 +111,7 @@ impl Note {
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NewCode => "the link gets a new code and loses its names, without --keep-codes",
+            Self::NewCode => "the link gets a new code and loses its names, because of --new-codes",
             Self::NoHistory => {
                 "the creation date and clicks are lost: they need a key with the scope `links:write`, and a server \
                  of this release"

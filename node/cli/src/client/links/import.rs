@@ -143,7 +143,7 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     let layout = reader.layout();
     // The plan has checked a whole input already.
     if total.is_none() {
-        plan::check_keep_codes(args, &layout)?;
+        plan::check_flags(args, &layout)?;
     }
     let new = State::new(random_128(&OsEntropy), &connection.place, input.identity, layout.format.name(), args);
     let earlier = state_path.as_deref().map(|path| new.find_earlier(path)).transpose()?.flatten();

@@ -25,7 +25,7 @@ async fn command(node: &TestNode, arguments: &[&str]) -> String {
 async fn move_links(old: &TestNode, new: &TestNode, file: &Path) -> String {
     let file = file.to_str().unwrap();
     command(old, &["links", "export", "--output", file]).await;
-    command(new, &["links", "import", file, "--keep-codes"]).await
+    command(new, &["links", "import", file]).await
 }
 
 /// What a visitor receives, and what the API shows, except for data that depends on the deployment.
@@ -124,7 +124,7 @@ async fn links_imported_with_new_codes_keep_their_remaining_visits() {
     let (file, results) = (old.dir.path().join("links.ndjson"), old.dir.path().join("results.ndjson"));
     let [file, results] = [&file, &results].map(|path| path.to_str().unwrap());
     command(&old, &["links", "export", "--output", file]).await;
-    let said = command(&new, &["links", "import", file, "--results", results]).await;
+    let said = command(&new, &["links", "import", file, "--new-codes", "--results", results]).await;
     assert!(said.contains("2 created, 0 reused, 0 refused"), "{said}");
     let listed = new.client().get("/api/v1/links").await.json();
     let mut left: Vec<_> = listed["links"].as_array().unwrap().iter().collect();

@@ -24,8 +24,9 @@ struct Site {
 impl Site {
     async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let code_key = [("STINT_CODE_KEY", "000102030405060708090a0b0c0d0e0f")];
-        let program = Program::start_with_flags(&dir.path().join("data"), &[], &code_key).await;
+        let settings =
+            [("STINT_CODE_KEY", "000102030405060708090a0b0c0d0e0f"), ("STINT_AUTH__ANONYMOUS_CREATE", "true")];
+        let program = Program::start_with_flags(&dir.path().join("data"), &[], &settings).await;
         let admin = program.client();
         register(&admin, FURTHER, &json!({})).await;
         Self { program, admin, dir }
@@ -126,5 +127,5 @@ async fn a_restore_keeps_the_clicks_and_with_a_flag_the_teams() {
     assert!(sales.try_create(&for_another).await.problem(403, "forbidden").contains("`admin`"));
     let without_team = site.import(r#"{"code":"x1","url":"https://example.com/"}"#, &["--keep-teams"]).await;
     assert!(!without_team.status.success() && format!("{without_team:?}").contains("names no `team`"));
-    assert!(!run(&["links", "import", "--keep-teams", "-"], &[]).await.status.success());
+    assert!(!run(&["links", "import", "--keep-teams", "--new-codes", "-"], &[]).await.status.success());
 }

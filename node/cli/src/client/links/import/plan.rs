@@ -61,7 +61,7 @@ impl Plan {
         }
         console.show_progress("");
         if let Some(preview) = preview.as_ref().filter(|preview| preview.rows > 0 && preview.doubts.is_empty()) {
-            check_keep_codes(args, &preview.layout)?;
+            check_flags(args, &preview.layout)?;
         }
         Ok(Self {
             options: preview.as_ref().map_or(options, |preview| preview.options.clone()),
@@ -86,8 +86,13 @@ impl Plan {
     }
 }
 
-/// Refuses `--keep-codes` for an input that has no codes, and `--keep-teams` for one that has no teams.
-pub(super) fn check_keep_codes(args: &ImportArgs, layout: &Layout) -> anyhow::Result<()> {
+/// Refuses the flags about codes and teams that can have no effect on this input.
+pub(super) fn check_flags(args: &ImportArgs, layout: &Layout) -> anyhow::Result<()> {
+    ensure!(
+        !args.new_codes || layout.format == Format::Ndjson,
+        "--new-codes only works with a file from `stint links export`: remove it, or ignore the column of names with \
+         --column"
+    );
     ensure!(
         !args.keep_teams || matches!(layout.format, Format::Ndjson | Format::Json) && layout.columns.is_empty(),
         "--keep-teams only works with a file from `stint links export`: remove it, or import with a key of the team"
@@ -142,7 +147,7 @@ fn options(args: &ImportArgs, domains: Domains) -> Options {
     let ReadingArgs { column, dates, time_zone, decimal_mark, encoding, folder, sheet, site } = &args.reading;
     Options {
         format: args.format,
-        keep_codes: args.keep_codes,
+        keep_codes: !args.new_codes,
         keep_teams: args.keep_teams,
         may_restore: true,
         dates: *dates,

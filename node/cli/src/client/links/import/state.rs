@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
-use stint_import::Summary;
+use stint_import::{Format, Summary};
 
 use super::domains::Hosts;
 use super::input::Identity;
@@ -55,7 +55,7 @@ impl State {
             place: place.to_owned(),
             input,
             format: format.to_owned(),
-            keep_codes: args.keep_codes,
+            keep_codes: !args.new_codes,
             keep_teams: args.keep_teams,
             update: args.update,
             reading: args.reading.to_string(),
@@ -116,6 +116,13 @@ impl State {
     fn difference(&self, asked: &Self) -> Option<(String, &'static str)> {
         let with = |is_set, flag| format!("{} {flag}", if is_set { "with" } else { "without" });
         let (has_results, same_flags) = (self.results_length.is_some(), "use the same flags");
+        // Other formats always keep their codes.
+        let has_same_codes = self.keep_codes == asked.keep_codes || self.format != Format::Ndjson.name();
+        let codes = if self.keep_codes {
+            ("that keeps the codes", "remove --new-codes")
+        } else {
+            ("that gives the links new codes", "add --new-codes")
+        };
         let checks = [
             (
                 self.input == asked.input,
@@ -123,7 +130,7 @@ impl State {
                 "choose another file with --state",
             ),
             (self.place == asked.place, format!("into {}", self.place), "continue it there"),
-            (self.keep_codes == asked.keep_codes, with(self.keep_codes, "--keep-codes"), same_flags),
+            (has_same_codes, codes.0.to_owned(), codes.1),
             (self.keep_teams == asked.keep_teams, with(self.keep_teams, "--keep-teams"), same_flags),
             (self.update == asked.update, with(self.update, "--update"), same_flags),
             (self.domain == asked.domain, "with another --domain".to_owned(), same_flags),

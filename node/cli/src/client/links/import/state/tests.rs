@@ -47,7 +47,7 @@ fn the_state_of_another_import_is_refused_with_what_to_do() {
         (state(line, b"other"), "of another input (its length or its beginning differs); choose another file"),
         (State { place: "http://b".into(), ..asked.clone() }, "into http://b; continue it there"),
         (State { format: "text".into(), ..asked.clone() }, "with another --format; use the same flags"),
-        (state("stint links import x --keep-codes", b"head"), "with --keep-codes; use the same flags"),
+        (state("stint links import x --new-codes", b"head"), "that gives the links new codes; add --new-codes"),
         (state("stint links import x --dates day-first", b"head"), "with other flags for reading its input; use"),
         (state("stint links import x --results r", b"head"), "with --results; use the same flags"),
     ];
