@@ -165,7 +165,7 @@ public class Program {
   private static String why() {
     var trace = new StringWriter();
     lastError.printStackTrace(new PrintWriter(trace));
-    return (trace + " " + ids).replaceAll("\\s+", " ");
+    return (trace + " " + ids + " " + client).replaceAll("\\s+", " ");
   }
 
   private static String pickle() {

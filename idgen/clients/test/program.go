@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -120,8 +121,9 @@ func run(line []string) (string, error) {
 		}
 		return ids.Text(ctx, line[1])
 	case "why":
-		text := fmt.Sprintf("%v %#v %+v %#v %+v %#v", lastError, lastError, ids, ids, config, config)
-		return strings.Join(strings.Fields(text), " "), nil
+		asJSON, err := json.Marshal([]any{lastError, ids, client, config, &config})
+		text := fmt.Sprintf("%v %#v %+v %#v %+v %#v %s", lastError, lastError, ids, ids, config, config, asJSON)
+		return strings.Join(strings.Fields(text), " "), err
 	case "close":
 		ids.Close()
 		client.Close()

@@ -100,7 +100,10 @@ const commands = {
     const hasRunOtherWork = new Promise((resolve) => setTimeout(resolve, 0, false));
     return Promise.race([ids.next().then(ended, ended), hasRunOtherWork]);
   },
-  why: () => inspect([lastError, ids], { showHidden: true, depth: 5 }).replace(/\s+/g, ' '),
+  why() {
+    const logged = [lastError, ids, client];
+    return `${inspect(logged, { showHidden: true, depth: 5 })} ${JSON.stringify(logged)}`.replace(/\s+/g, ' ');
+  },
   close() {
     ids.close();
     client.close();

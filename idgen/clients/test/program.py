@@ -223,7 +223,7 @@ for line in sys.stdin:
                 ids, client = pickle.load(file)
         elif command == "why":
             trace = traceback.format_exception(type(last_error), last_error, None)
-            answer = f"{''.join(trace)} {last_error!r} {vars(last_error)} {ids!r}".split()
+            answer = f"{''.join(trace)} {last_error!r} {vars(last_error)} {ids!r} {client!r}".split()
         elif command == "pickle":
             answer = [pickled(last_error)]
         elif command == "close":

@@ -84,7 +84,7 @@ impl Program {
             }
             ["why"] => {
                 let error = self.last_error.as_ref().expect("there was an error");
-                return Ok(format!("{error} {error:?} {:?}", self.ids).replace('\n', " "));
+                return Ok(format!("{error} {error:?} {:?} {:?}", self.ids, self.client).replace('\n', " "));
             }
             ["close"] => {
                 self.client.iter().for_each(Client::close);
