@@ -276,6 +276,7 @@ pub(super) fn new(number: i64) -> NewLink {
         requested_at: at(number),
         reuse: false,
         idempotency: None,
+        is_existing: false,
     }
 }
 

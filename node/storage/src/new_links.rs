@@ -115,6 +115,12 @@ impl Existing {
         if let Some(outcome) = self.replay(new) {
             return outcome;
         }
+        if new.is_existing {
+            // A failover may have lost the link since it was read.
+            let Some(link) = self.links.get(&new.key).cloned() else { return CreateOutcome::AliasTaken };
+            self.note_request(new, link.key, false, inserts);
+            return CreateOutcome::Reused(link);
+        }
         let hash = reusable_hash(new);
         if new.reuse
             && let Some(link) = hash.and_then(|hash| self.reusable(hash, new))

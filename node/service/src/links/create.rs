@@ -352,6 +352,7 @@ impl CreateLinks {
             requested_at: if request.idempotency.is_some() { self.retention.stamp() } else { now },
             reuse,
             idempotency: request.idempotency.clone(),
+            is_existing: false,
         })
     }
 

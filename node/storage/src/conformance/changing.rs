@@ -80,7 +80,7 @@ pub(crate) async fn a_change_writes_every_field(store: &dyn Store) {
     insert(store, [with_alias(1, "first-name")]).await;
     store.edit(key(1), Edit::Delete { reclaim_until: Some(at(9)) }).await.unwrap().unwrap();
     let rename = Rename { to: alias("second-name"), code: alias("code") };
-    let reclaim = Edit::Reclaim { content: LinkContent::example(), rename, now: at(1) };
+    let reclaim = Edit::Reclaim { content: LinkContent::example(), rename, now: at(1), idempotency: None };
     let changed = store.edit(key(1), reclaim).await.unwrap().unwrap();
     assert_eq!(changed.content, Some(LinkContent::example()));
     assert_eq!(found(store, 1).await, changed);

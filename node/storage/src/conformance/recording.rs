@@ -115,7 +115,7 @@ pub(crate) async fn the_history_is_written_with_each_edit_and_erased_with_the_li
 
     edit(store, 3, BIN).await.unwrap();
     let rename = Rename { to: alias("code"), code: alias("code") };
-    let reclaim = Edit::Reclaim { content: LinkContent::example(), rename, now: at(100) };
+    let reclaim = Edit::Reclaim { content: LinkContent::example(), rename, now: at(100), idempotency: None };
     assert_eq!(edit(store, 3, reclaim.clone()).await, Err(EditRefusal::InBin));
     edit(store, 3, Edit::Delete { reclaim_until: Some(UnixMs::MAX) }).await.unwrap();
     edit(store, 3, reclaim).await.unwrap();

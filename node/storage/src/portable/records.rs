@@ -149,6 +149,12 @@ impl<'a> EditWrites<'a> {
             let by = Value::Text(deleted_by.as_deref());
             all.push((put, vec![link, owner, number(deleted_at.get()), by, text(content)]));
         }
+        if let Edit::Reclaim { idempotency: Some(request), now, .. } = self.edit {
+            let put = "INSERT INTO idempotency (owner_id, idempotency_key, request_hash, link_key, created, created_at)
+                       VALUES ($1, $2, $3, $4, true, $5) ON CONFLICT DO NOTHING";
+            let hash = Value::Bytes(&request.request_hash);
+            all.push((put, vec![owner, text(&request.key), hash, link, number(now.get())]));
+        }
         if let Edit::HandOver { to, pointers, .. } = self.edit {
             let (to, created_at) = (number(to.0), number(self.before.created_at.get()));
             // The rows for the link's additional names (`pointers`) change owner without a new version. Their owner is

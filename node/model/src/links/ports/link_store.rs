@@ -62,6 +62,8 @@ pub struct NewLink {
     pub reuse: bool,
     /// Recognises a repeated request.
     pub idempotency: Option<Idempotency>,
+    /// Whether the link with this key exists already, so that the store only has to remember the request.
+    pub is_existing: bool,
 }
 
 /// What the store checks so that an alias can't equal a generated code on a further domain. The first domain needs no
@@ -108,6 +110,29 @@ pub enum Parent {
 }
 
 impl NewLink {
+    /// Asks the store to remember that a request was answered with an existing link.
+    pub fn existing(link: &Link, idempotency: Idempotency, requested_at: UnixMs) -> Self {
+        Self {
+            key: link.key,
+            alias: None,
+            place: link.place,
+            codes: None,
+            forms: Vec::new(),
+            parents: Vec::new(),
+            naming: Sparse::default(),
+            pointers: Vec::new(),
+            nonce: None,
+            owner: link.owner,
+            content: None,
+            created_at: requested_at,
+            clicks: 0,
+            requested_at,
+            reuse: false,
+            idempotency: Some(idempotency),
+            is_existing: true,
+        }
+    }
+
     /// The URL hash by which later requests can find and reuse the link, if it is reusable. A link with tags gets a
     /// hash even without `reuse`, because a later request may ask for reuse.
     pub fn reusable_hash(&self) -> Option<UrlHash> {

@@ -29,11 +29,14 @@ impl CreateLinks {
         let mut created = match (content, inserted) {
             (Some(content), Err(CreateError::AliasTaken(alias))) => {
                 let existing = self.use_existing(&alias, content, &request).await?;
-                let existing = existing.ok_or(CreateError::AliasTaken(alias))?;
-                Box::pin(self.add_missing_names(existing, &request)).await?
+                existing.ok_or(CreateError::AliasTaken(alias))?
             }
             (_, outcome) => outcome?,
         };
+        // An existing link may lack some. So may a replayed one, if the first request failed here.
+        if !request.other_names.is_empty() {
+            created = Box::pin(self.add_missing_names(created, &request)).await?;
+        }
         if let Some(Restored { former_codes: Some(former_codes), drawn_code, by_admin, .. }) = request.restored {
             let drawn_code = drawn_code.filter(|code| *code != self.code(created.link.key));
             // If one name is taken, the others are still reserved.
@@ -89,13 +92,22 @@ impl CreateLinks {
             Some(existing)
                 if request.reuse != Some(false) && self.satisfies(existing, content.clone(), request).await? =>
             {
+                // Otherwise, a retry would reclaim the link if it is deleted in the meantime.
+                if let Some(idempotency) = &request.idempotency {
+                    let answered = NewLink::existing(&link, idempotency.clone(), self.retention.stamp());
+                    match self.writes.write(answered, request.is_bulk).await.map_err(CreateError::Store)? {
+                        CreateOutcome::IdempotencyMismatch => return Err(CreateError::IdempotencyMismatch),
+                        CreateOutcome::AliasTaken => return Ok(None),
+                        _ => {}
+                    }
+                }
                 Ok(Some(CreatedLink { link: Arc::new(link), created: false }))
             }
             // An import of an old export must not bring deleted links back.
             None if request.restored.is_none() && link.naming.reclaim_until > Some(self.now()) => {
                 self.check_names_are_listed(&link, alias, request)?;
                 let rename = Rename { to: alias.clone(), code: self.code(link.key) };
-                let edit = Edit::Reclaim { content, rename, now: self.now() };
+                let edit = Edit::Reclaim { content, rename, now: self.now(), idempotency: request.idempotency.clone() };
                 let editor = Editor::unknown(link.owner, self.now());
                 match self.edits.make(editor, &link, edit).await.map_err(CreateError::Store)? {
                     Err(EditRefusal::TooManyNames(limit)) => Err(CreateError::TooManyNames(limit)),

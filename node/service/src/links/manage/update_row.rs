@@ -266,7 +266,8 @@ impl ManageLinks {
         self.check_shown_name(matched)?;
         self.create.dry_run(Author::writing(by), row).await?;
         let rename = Rename { to: (*name).clone(), code: self.code(link.key) };
-        self.bring_back(matched, Edit::Reclaim { content: wanted.clone(), rename, now: self.agreed_time() }).await?;
+        let reclaim = Edit::Reclaim { content: wanted.clone(), rename, now: self.agreed_time(), idempotency: None };
+        self.bring_back(matched, reclaim).await?;
         Ok(wanted.clone())
     }
 

@@ -70,7 +70,7 @@ pub(super) async fn find(
     let aliases: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
     let request = batch.iter().filter_map(|new| Some((owner_id(new.owner), new.idempotency.as_ref()?.key.as_str())));
     let (owners, requests): (Vec<i32>, Vec<&str>) = request.unzip();
-    let is_looked_up = |new: &&NewLink| earlier > Earlier::None || new.nonce.is_some();
+    let is_looked_up = |new: &&NewLink| earlier > Earlier::None || new.nonce.is_some() || new.is_existing;
     let keys: Vec<i64> = batch.iter().filter(is_looked_up).flat_map(keys_to_find).collect();
     let mut existing = Existing::default();
     if targets.is_empty() && aliases.is_empty() && requests.is_empty() && keys.is_empty() {

@@ -318,6 +318,23 @@ async fn only_the_owner_who_deleted_a_link_gets_it_back() {
 }
 
 #[tokio::test]
+async fn a_retry_does_not_bring_back_a_link_that_its_request_has_found_or_reclaimed() {
+    on_both_databases(async |client| {
+        let create =
+            async |key| client.post_with("/api/v1/links", &[("idempotency-key", key)], &named("sale", URL)).await;
+        client.create(&named("sale", URL)).await;
+        for (key, status) in [("finds it", 200), ("reclaims it", 201)] {
+            assert_eq!(create(key).await.status, status, "{key}");
+            assert_eq!(create(key).await.status, status, "{key}");
+            assert_eq!(client.delete("/api/v1/links/sale").await.status, 204);
+            create(key).await.problem(410, "link-deleted");
+            client.get("/sale").await.problem(410, "link-deleted");
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn a_deleted_link_is_lost_after_30_days() {
     let fleet = Fleet::small(1).await;
     let client = fleet.client(0);

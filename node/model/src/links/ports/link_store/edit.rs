@@ -2,7 +2,7 @@
 
 use stint_idgen::Key;
 
-use super::{CreateOutcome, NewLink};
+use super::{CreateOutcome, Idempotency, NewLink};
 use crate::access::OwnerId;
 use crate::links::alias::Alias;
 use crate::links::link::disabled::Disabled;
@@ -71,6 +71,8 @@ pub enum Edit {
         /// Which of the link's names is shown afterwards.
         rename: Rename,
         now: UnixMs,
+        /// The request that reclaims the link. The same transaction remembers it, so that no retry reclaims it again.
+        idempotency: Option<Idempotency>,
     },
 }
 
@@ -189,7 +191,7 @@ impl Edit {
             }
             Self::HandOver { to, .. } if link.content.is_some() => link.owner = to,
             Self::HandOver { .. } => return Err(NotApplicable),
-            Self::Reclaim { content, rename, now } => {
+            Self::Reclaim { content, rename, now, .. } => {
                 link.naming.reclaim_until.filter(|until| now < *until).ok_or(NotApplicable)?;
                 link.naming.update(|naming| (naming.reclaim_until, naming.forwarded_paths) = (None, false));
                 link.content = Some(content);
