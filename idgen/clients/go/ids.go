@@ -308,8 +308,8 @@ func NewWithCA(config Config, caFile string) (*IDs, error) {
 	return ids, nil
 }
 
-// NewOnDemand is like New, but the client reserves nothing: each call waits for a request. The IDs of an ordered
-// namespace then come in order. caFile is as for NewWithCA, or empty to trust the system's authorities.
+// NewOnDemand is like New, but the client reserves nothing: each call waits for a request, as it always does in
+// an ordered namespace. caFile is as for NewWithCA, or empty to trust the system's authorities.
 func NewOnDemand(config Config, caFile string) (ids *IDs, err error) {
 	if err := config.check(); err != nil {
 		return nil, err

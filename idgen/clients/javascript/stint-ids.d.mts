@@ -28,7 +28,7 @@ export class Ids<Big extends boolean = false> {
      * @param {number} [options.patience] how long `next` waits if no IDs are left
      * @param {Big} [options.bigint] whether `next` returns a BigInt
      * @param {string} [options.caFile] a PEM file with the certificate authorities to trust, instead of the usual ones
-     * @param {boolean} [options.onDemand] whether each call waits for a request, so that ordered IDs come in order
+     * @param {boolean} [options.onDemand] whether each call waits for a request, as it does for ordered IDs
      */
     constructor(servers: string | readonly string[], key: string, namespace: string, options?: {
         reserve?: number | undefined;

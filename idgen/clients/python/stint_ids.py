@@ -129,7 +129,7 @@ class Ids:
         `timeout`: how long one request to a server may take, or None for no limit.
         `patience`: how long `next` waits if no IDs are left. It may be `math.inf`.
         `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
-        `on_demand`: whether each call waits for a request. The IDs of an ordered namespace then come in order.
+        `on_demand`: whether each call waits for a request, as it always does in an ordered namespace.
 
         Raises `TypeError` or `ValueError` if an address or an option is invalid.
         """

@@ -206,8 +206,8 @@ impl Builder {
         self
     }
 
-    /// Whether each call waits for a request, instead of taking a reserved ID: by default it doesn't. The IDs of an
-    /// ordered namespace then come in order, but calls fail while Stint is unreachable.
+    /// Whether each call waits for a request, instead of taking a reserved ID: by default, only in an ordered
+    /// namespace. Calls then fail while Stint is unreachable.
     pub const fn on_demand(mut self, on_demand: bool) -> Self {
         self.on_demand = on_demand;
         self
