@@ -34,7 +34,7 @@ import (
 	"time"
 )
 
-const version = "0.1.23"
+const version = "0.1.24"
 
 const (
 	digits = "0123456789abcdefghjkmnpqrstvwxyz" // Crockford's Base32: no i, l, o and u
