@@ -327,7 +327,7 @@ async fn inspect_people(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     let link = browser.run("return document.querySelector('#secret').textContent", &[]).await;
     browser.open(link.as_str().and_then(|link| link.get(link.find("/ui/")?..)).unwrap()).await;
     inspect("an invitation").await;
-    step(&[("Your name", long), ("New password", "three long words")], "Join", "Sign out everywhere").await;
+    step(&[("Your name", long), ("New password", "three long words")], "Join", "Statistics").await;
     browser.run("document.querySelector('.who').open = true", &[]).await;
     inspect("the menu of a person").await;
     step(&[], "Your account", "Change password").await;

@@ -38,6 +38,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     admin.sees("People of marketing").await;
     join(&admin, &invite(&admin, "admin@example.com", "Team admin").await, "The Admin").await;
     join(&editor, &invite(&admin, "editor@example.com", "Editor").await, "The Editor").await;
+    editor.click("//details[@class='who']/summary").await;
     editor.press("Sign out everywhere").await;
     editor.press("Sign in").await;
     editor.fill("Email address", "editor@example.com").await;
