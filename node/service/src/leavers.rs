@@ -65,8 +65,14 @@ pub struct Choices {
     pub end: HashSet<String>,
     /// The API keys that are to keep working.
     pub keep: HashSet<String>,
-    /// Whether all API keys end that aren't in `keep`, also those that didn't fit into the list.
-    pub ends_other_keys: bool,
+    /// The choice for all other API keys, also for those that didn't fit into the list.
+    pub other_keys: Option<KeyFate>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyFate {
+    End,
+    Keep,
 }
 
 /// The result of an attempt to change a person's rank.
@@ -120,12 +126,19 @@ impl Choices {
     }
 
     fn ends_key(&self, key: &KeyRecord) -> bool {
-        let id = key_id(key);
-        self.end.contains(&id) || (self.ends_other_keys && !self.keep.contains(&id))
+        self.fate_of(key) == Some(KeyFate::End)
     }
 
-    fn leaves_open(&self, key: &KeyRecord) -> bool {
-        !self.ends_key(key) && !self.keep.contains(&key_id(key))
+    /// `None` if the sender still has to choose.
+    fn fate_of(&self, key: &KeyRecord) -> Option<KeyFate> {
+        let id = key_id(key);
+        if self.end.contains(&id) {
+            Some(KeyFate::End)
+        } else if self.keep.contains(&id) {
+            Some(KeyFate::Keep)
+        } else {
+            self.other_keys
+        }
     }
 }
 
@@ -183,7 +196,7 @@ impl Leavers<'_> {
         let mut keys = self.keys.made_by(by, id, ALL_KEYS).await?;
         keys.retain(|key| could_make(key, &person, member.rank, by) && !could_make(key, &person, Some(rank), by));
         keys.retain(|key| !ends_with(key, id));
-        if keys.iter().any(|key| choices.leaves_open(key)) {
+        if keys.iter().any(|key| choices.fate_of(key).is_none()) {
             return Ok(RankChange::Undecided(person, keys));
         }
         keys.retain(|key| choices.ends_key(key));
@@ -208,11 +221,20 @@ impl Leavers<'_> {
         intent: Intent<'_>,
     ) -> Result<Ended, PeopleError> {
         let mut left = self.footprint_with(by, id, ALL_KEYS).await?;
+        let person = &left.member.person;
+        let is_last_role = person.is_operator || person.roles().all(|(team, _)| team.id == by.caller.owner);
+        let leaves_all = removal.is_some_and(|removal| removal == Removal::Everywhere || is_last_role);
+        let mut choices = choices.clone();
         if let Some(removal) = removal {
             left.member.check_removal(by, removal, intent)?;
-            let is_open = |key| !ends_with(key, id) && choices.leaves_open(key);
-            if left.access.iter().any(|access| matches!(access, Access::Key(key) if is_open(key))) {
-                return Err(PeopleError::UndecidedKeys);
+            for access in &left.access {
+                let Access::Key(key) = access else { continue };
+                if !leaves_all && key.owner != by.caller.owner {
+                    // The person stays in that team, so only a choice for this very key ends it.
+                    choices.keep.insert(key_id(key));
+                } else if !ends_with(key, id) && choices.fate_of(key).is_none() {
+                    return Err(PeopleError::UndecidedKeys);
+                }
             }
         }
         let ending: Vec<Access> = left.access.extract_if(.., |access| choices.ends(access)).collect();
@@ -231,13 +253,13 @@ impl Leavers<'_> {
             left = self.footprint_with(by, id, ALL_KEYS).await?;
             left.access.retain(|access| !choices.ends(access));
         }
-        let person = &left.member.person;
-        let is_last_role = person.is_operator || person.roles().all(|(team, _)| team.id == by.caller.owner);
         let mut leaving: Vec<_> = accounts
             .iter()
             .filter_map(|access| if let Access::Account(other) = access { Some(other.id) } else { None })
             .collect();
-        leaving.extend(removal.filter(|removal| *removal == Removal::Everywhere || is_last_role).map(|_| id));
+        if leaves_all {
+            leaving.push(id);
+        }
         let mut revoked = Vec::new();
         for maker in leaving {
             revoked.extend(self.keys.revoke_admin_keys(by, maker).await?);

@@ -2,14 +2,16 @@
 
 use stint_model::access::person::PersonId;
 use stint_model::access::ports::key_store::KeyRecord;
-use stint_service::leavers::{Choices, ends_with, key_id};
+use stint_service::leavers::{Choices, KeyFate, ends_with, key_id};
 
 use crate::access::keys::KeyRow;
 
 pub(super) struct KeyChoices {
     pub(super) rows: Vec<KeyChoice>,
-    /// Whether "End all" is ticked.
     pub(super) ends_all: bool,
+    pub(super) keeps_all: bool,
+    /// Whether a submitted form lacked a choice.
+    pub(super) is_incomplete: bool,
 }
 
 pub(super) struct KeyChoice {
@@ -26,7 +28,12 @@ impl KeyChoices {
     /// Only what the sender has already chosen is selected.
     pub(super) fn new(keys: impl IntoIterator<Item = KeyRecord>, person: PersonId, chosen: &Choices) -> Self {
         let rows = keys.into_iter().map(|key| KeyChoice::new(key, person, chosen)).collect();
-        Self { rows, ends_all: chosen.ends_other_keys }
+        Self {
+            rows,
+            ends_all: chosen.other_keys == Some(KeyFate::End),
+            keeps_all: chosen.other_keys == Some(KeyFate::Keep),
+            is_incomplete: false,
+        }
     }
 }
 

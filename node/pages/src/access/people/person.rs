@@ -22,7 +22,7 @@ use stint_model::access::permit::{ManageTeam, Permit};
 use stint_model::access::person::{Person, PersonId, Rank, Role, Team};
 use stint_service::access::people::PeopleError;
 use stint_service::access::people::members::{Intent, Member, Removal};
-use stint_service::leavers::{Access, Choices, Ended, Footprint, Leavers, MAX_LISTED, RankChange, ends_with};
+use stint_service::leavers::{Access, Choices, Ended, Footprint, KeyFate, Leavers, MAX_LISTED, RankChange, ends_with};
 
 use super::key_choices::KeyChoices;
 use super::{Choice, PATH, choices, everybody, rights, send_invitation, title};
@@ -81,7 +81,6 @@ struct DemotionPage {
     role: &'static str,
     keys: KeyChoices,
     is_cut: bool,
-    refusal: Option<String>,
     form: ActionForm,
 }
 
@@ -96,8 +95,8 @@ pub(super) struct ActionForm {
     seen: Option<String>,
     /// The IDs of the accounts, invitations and shared statistics that are ticked for revocation.
     end: Vec<String>,
-    /// Set if "End all" is ticked.
-    end_keys: Option<String>,
+    /// `end` or `keep`, for the API keys that have no choice of their own.
+    all_keys: String,
     /// Set if the form comes from the [`DemotionPage`].
     asked: Option<String>,
     /// All other fields. Each API key has one, because each needs its own group of radio buttons.
@@ -115,7 +114,11 @@ impl ActionForm {
         Choices {
             end: self.end.iter().cloned().chain(self.keys_to("end")).collect(),
             keep: self.keys_to("keep").into_iter().collect(),
-            ends_other_keys: self.end_keys.is_some(),
+            other_keys: match self.all_keys.as_str() {
+                "end" => Some(KeyFate::End),
+                "keep" => Some(KeyFate::Keep),
+                _ => None,
+            },
         }
     }
 }
@@ -152,13 +155,14 @@ pub(super) async fn act(
                     Ok(new_role(&person, rank, chosen_keys, admin_keys))
                 }
                 Ok(RankChange::Undecided(person, keys)) => {
+                    let is_cut = keys.len() > MAX_LISTED;
+                    let keys = KeyChoices::new(keys.into_iter().take(MAX_LISTED), id, &chosen);
                     let question = DemotionPage {
                         layout: Layout::new(&api, Some(&session), Section::People),
                         person,
                         role: title(rank),
-                        is_cut: keys.len() > MAX_LISTED,
-                        keys: KeyChoices::new(keys.into_iter().take(MAX_LISTED), id, &chosen),
-                        refusal: form.asked.as_ref().map(|_| sentence(&PeopleError::UndecidedKeys.to_string())),
+                        is_cut,
+                        keys: KeyChoices { is_incomplete: form.asked.is_some(), ..keys },
                         form,
                     };
                     return Ok(page(StatusCode::CONFLICT, &question));
@@ -181,7 +185,12 @@ pub(super) async fn act(
             let layout = Layout::new(&api, Some(&session), Section::People);
             Ok(page(StatusCode::CONFLICT, &LastPage { layout, id: id.0, is_operator: rank == Rank::Operator, form }))
         }
-        Err(error @ (PeopleError::Stale | PeopleError::UndecidedKeys)) => {
+        Err(PeopleError::UndecidedKeys) => {
+            let mut shown = PersonPage::load(&api, &session, &by, id, &chosen).await?;
+            shown.keys.is_incomplete = true;
+            Ok(page(StatusCode::CONFLICT, &shown))
+        }
+        Err(error @ PeopleError::Stale) => {
             let shown = PersonPage::load(&api, &session, &by, id, &chosen).await?;
             Ok(page(StatusCode::CONFLICT, &PersonPage { refusal: Some(sentence(&error.to_string())), ..shown }))
         }

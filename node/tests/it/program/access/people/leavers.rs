@@ -99,7 +99,7 @@ async fn keys_that_did_not_fit_into_the_list_need_a_choice_too() {
     let ended = all.iter().map(|(_, id)| (id.as_str(), "end"));
     let fields: Vec<_> = ended.chain([("do", "remove-everywhere")]).collect();
     says(&operator.submit(&page, &fields).await, 409, "first choose “End” or “Keep”");
-    let fields = [("do", "remove-everywhere"), ("end_keys", "yes")];
+    let fields = [("do", "remove-everywhere"), ("all_keys", "end")];
     says(&operator.submit_and_follow(&page, &fields).await, 200, "The 202 chosen items are ended.");
     assert!(!works(&client, &unlisted).await);
 }
@@ -127,10 +127,25 @@ async fn a_removal_and_a_demotion_wait_for_a_choice_about_each_key() {
         says(&admin.submit(&page, &half).await, 409, "value=\"keep\" checked");
         assert_eq!(leaver.open("/ui/keys").await.status, 200, "they still have their role");
 
-        assert_eq!(admin.submit(&page, &[&half[..], &[("end_keys", "yes")]].concat()).await.status, 303);
+        assert_eq!(admin.submit(&page, &[&half[..], &[("all_keys", "end")]].concat()).await.status, 303);
         assert_eq!([works(&client, &production).await, works(&client, &laptop).await], [true, false]);
         assert_ne!(leaver.open("/ui/keys").await.status, 200);
     }
+}
+
+#[tokio::test]
+async fn a_removal_from_one_team_leaves_the_keys_of_the_other_alone() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    let mut shop = Browser::in_new_team(&client, &node.key, "shop").await;
+    let mut press = Browser::in_new_team(&client, &node.key, "press").await;
+    let here = make_key(&mut shop.add("both@example.com", "admin").await, "here", "links:read").await;
+    let there = make_key(&mut press.add("both@example.com", "admin").await, "there", "links:read").await;
+    let page = shop.page_of("both@example.com").await;
+    assert_eq!(shop.submit(&page, &[("do", "remove"), ("all_keys", "end")]).await.status, 303);
+    assert_eq!([works(&client, &here).await, works(&client, &there).await], [false, true]);
+    assert_eq!(press.submit(&page, &[("do", "remove"), ("all_keys", "keep")]).await.status, 303);
+    assert!(works(&client, &there).await);
 }
 
 #[tokio::test]

@@ -33,7 +33,7 @@ pub(super) async fn rename_and_remove(client: &Client, key: &str) {
     assert!(creates(&mut admin).await);
     let code = admin.open("/api/v1/links").await.json()["links"][0]["code"].as_str().unwrap().to_owned();
     says(&operator.submit(&page, &[("do", "remove")]).await, 409, "this one has people, API keys and links.");
-    inside.submit(&inside.page_of("renamed@example.com").await, &[("do", "remove"), ("end_keys", "yes")]).await;
+    inside.submit(&inside.page_of("renamed@example.com").await, &[("do", "remove"), ("all_keys", "end")]).await;
     for key in keys {
         client.delete(&format!("/api/v1/keys/{}", key["id"])).await;
     }
