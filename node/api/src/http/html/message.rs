@@ -8,14 +8,13 @@ use stint_model::links::link::Link;
 use stint_model::links::short_domain::ShortDomain;
 use stint_model::links::target_url::TargetUrl;
 use stint_model::values::timestamp::UnixMs;
-use url::form_urlencoded;
 
 use super::layout::{Layout, Section, page};
 use super::session::Session;
 use super::visitor::Visitor;
 use crate::format::{day, sentence, time, without_scheme};
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::visitors::SCAN_MARKER;
+use crate::http::extract::visitors::{previews_scan, without_plus};
 use crate::http::site::texts::{Sentence, Texts};
 use crate::http::state::IdApi;
 use crate::problem::PageData;
@@ -64,9 +63,9 @@ pub(crate) struct Button<'a> {
     action: Option<String>,
     /// The site from which the visitor came.
     origin: Option<&'a str>,
-    /// The query parameters that the form must repeat, because submitting it replaces the query: UTM parameters, the
-    /// marker of QR scans, and anything that the link forwards.
-    parameters: Vec<(String, String)>,
+    /// The short URL's query, which submitting the form replaces. It is one field, because a browser would encode
+    /// separate ones in its own way, and the link may forward a signed query.
+    query: Option<&'a str>,
 }
 
 #[derive(Template)]
@@ -104,16 +103,10 @@ struct Explanation {
 }
 
 impl<'a> Button<'a> {
-    /// `query` is from the short URL.
-    pub(crate) fn new(query: Option<&str>, forwards_query: bool, origin: Option<&'a str>) -> Self {
-        let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
-        // A plus after the marker of scans asks for the preview, and is decoded as a space.
-        let is_marker = |name: &str| name.trim_end_matches([' ', '+']) == SCAN_MARKER;
-        let parameters = query.filter_map(|(name, value)| match name {
-            name if is_marker(&name) => Some((SCAN_MARKER.to_owned(), String::new())),
-            name => (forwards_query || name.starts_with("utm_")).then_some((name, value)),
-        });
-        Self { action: None, origin, parameters: parameters.collect() }
+    /// `uri` is the short URL.
+    pub(crate) fn new(uri: &'a Uri, origin: Option<&'a str>) -> Self {
+        let query = if previews_scan(uri) { uri.query().and_then(without_plus) } else { uri.query() };
+        Self { action: None, origin, query }
     }
 
     pub(crate) fn leading_to(self, short_url: String) -> Self {

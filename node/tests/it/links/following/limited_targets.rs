@@ -51,7 +51,11 @@ async fn the_preview_names_the_host_and_its_button_uses_the_visit() {
     let preview = visitor.get_with("/gift+", &[("accept", "application/json")]).await.json();
     assert_eq!([&preview["url"], &preview["host"]], [&short_url, "bücher.example"]);
     let page = Browser::new(&visitor).open("/gift?_qr+").await;
-    assert!(page.text().contains("<bdi>bücher.example</bdi>") && page.text().contains("name=\"_qr\""), "{page:?}");
+    assert!(
+        page.text().contains("<bdi>bücher.example</bdi>")
+            && page.text().contains("name=\"continue_query\" value=\"_qr\""),
+        "{page:?}"
+    );
     assert_eq!(between(&page, " action=\"", '"'), short_url);
     assert_eq!(visitor.location("gift?continue=1&_qr=").await, "https://xn--bcher-kva.example/secret");
     visitor.get("/gift+").await.problem(410, "link-used-up");

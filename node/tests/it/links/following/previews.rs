@@ -84,7 +84,7 @@ async fn a_visitor_who_is_mistaken_for_a_preview_can_continue() {
     let phone = [("user-agent", "Mozilla/5.0 (Linux; Android 9) AppleWebKit/537.36 Chrome/99 Mobile ExampleBot")];
     let page = node.visitor().get_with("/once?utm_source=mail&x=1", &phone).await;
     assert!(page.text().contains("<form") && page.text().contains("name=\"continue\" value=\"1\""), "{page:?}");
-    assert!(page.text().contains("name=\"utm_source\" value=\"mail\""), "the campaign still counts: {page:?}");
+    assert!(page.text().contains("value=\"utm_source=mail&"), "the campaign still counts: {page:?}");
     assert_eq!(page.header("referrer-policy"), "no-referrer", "this page isn't where the visitor came from");
     assert!(
         !page.header("content-security-policy").contains("form-action"),

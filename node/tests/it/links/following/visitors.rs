@@ -157,6 +157,18 @@ async fn a_click_keeps_its_referrer_behind_the_password_form_and_the_continue_bu
 }
 
 #[tokio::test]
+async fn the_continue_button_forwards_the_query_byte_for_byte() {
+    let (program, _dir) = start().await;
+    let client = program.client();
+    client.create(&json!({ "url": URL, "alias": "once", "max_visits": 1, "forward_query": true })).await;
+    let query = "flag&q=a%20b&l=%E9&sig=a:b/c,d";
+    let form = client.get_with(&format!("/once?{query}"), &[PAGE, ("user-agent", "ExampleBot")]).await;
+    let value = html_escape::decode_html_entities(field(form.text(), "continue_query"));
+    let sent: String = url::form_urlencoded::byte_serialize(value.as_bytes()).collect();
+    assert_eq!(client.location(&format!("once?continue=1&continue_query={sent}")).await, format!("{URL}?{query}"));
+}
+
+#[tokio::test]
 async fn a_post_without_a_password_gets_the_answer_that_fits_the_link() {
     let (program, _dir) = start().await;
     let client = program.client();

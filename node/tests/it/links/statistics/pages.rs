@@ -39,7 +39,10 @@ async fn scans_are_counted_apart_and_their_marker_reaches_no_target() {
     assert_ne!(image("").await, image("?count_scans=true").await);
     client.create(&json!({ "url": "https://example.com/", "alias": "once", "max_visits": 1 })).await;
     let question = client.get_with("/once?_qr", &[("user-agent", "Googlebot")]).await;
-    assert!(question.text().contains("name=\"_qr\""), "the button keeps the marker: {question:?}");
+    assert!(
+        question.text().contains("name=\"continue_query\" value=\"_qr\""),
+        "the button keeps the marker: {question:?}"
+    );
 }
 
 #[tokio::test]

@@ -64,6 +64,8 @@ const EARLY_DATA: HeaderName = HeaderName::from_static("early-data");
 const CONTINUE: &str = "continue=1";
 /// The query parameter in which the confirmation page passes on the visitor's original referrer.
 const CONTINUE_FROM: &str = "continue_from=";
+/// The query parameter in which that page passes on the original query.
+const CONTINUE_QUERY: &str = "continue_query=";
 /// The header in which programs send the password of a link.
 const PASSWORD: HeaderName = HeaderName::from_static("x-link-password");
 
@@ -120,7 +122,10 @@ pub(crate) struct PasswordForm {
 pub(crate) async fn follow(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
     let (mut request, _) = request.into_parts();
     admit(&api, request.extensions.get().copied().map(Extension)).await?;
-    restore_origin(&mut request.headers, confirmed_from(&request.uri).as_deref());
+    restore_origin(&mut request.headers, passed_on(&request.uri, CONTINUE_FROM).as_deref());
+    if let Some(original) = with_original_query(&request.uri) {
+        request.uri = original;
+    }
     let password = request.headers.get(PASSWORD).map(|value| String::from_utf8_lossy(value.as_bytes()));
     answer(&api, &request, password.as_deref()).await
 }
@@ -316,7 +321,7 @@ impl Attempt<'_> {
         }
         count(api, Some(&follow));
         if limited && !uses_up {
-            return Ok(Some(message::confirm(&self.visitor(), self.button(&link))));
+            return Ok(Some(message::confirm(&self.visitor(), self.button())));
         }
         let options = link.options();
         let may_store = !limited && options.password_hash.is_none();
@@ -332,8 +337,8 @@ impl Attempt<'_> {
     }
 
     /// The button that confirms a visit of a link with a limit.
-    fn button(&self, link: &Link) -> Button<'_> {
-        Button::new(self.request.uri.query(), link.options().forward_query, origin(&self.request.headers))
+    fn button(&self) -> Button<'_> {
+        Button::new(&self.request.uri, origin(&self.request.headers))
     }
 
     fn visitor(&self) -> Visitor<'_> {
@@ -384,13 +389,21 @@ fn is_confirmed(uri: &Uri) -> bool {
     uri.query().is_some_and(|query| query.split('&').any(|pair| pair == CONTINUE))
 }
 
-/// The visitor's original referrer, which the confirmation page passes on in `continue_from`.
-fn confirmed_from(uri: &Uri) -> Option<String> {
+/// The value that the confirmation page has passed on in this parameter.
+fn passed_on(uri: &Uri, parameter: &str) -> Option<String> {
     if !is_confirmed(uri) {
         return None;
     }
-    let pair = uri.query()?.split('&').find(|pair| pair.starts_with(CONTINUE_FROM))?;
-    form_urlencoded::parse(pair.as_bytes()).next().map(|(_, origin)| origin.into_owned())
+    let pair = uri.query()?.split('&').find(|pair| pair.starts_with(parameter))?;
+    form_urlencoded::parse(pair.as_bytes()).next().map(|(_, value)| value.into_owned())
+}
+
+/// The address that the visitor had opened before the confirmation page, marked as confirmed.
+fn with_original_query(uri: &Uri) -> Option<Uri> {
+    let query = passed_on(uri, CONTINUE_QUERY)?;
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(format!("{}?{query}&{CONTINUE}", uri.path()).parse().ok()?);
+    Uri::from_parts(parts).ok()
 }
 
 /// Records a visit, together with what the client says about itself.

@@ -54,7 +54,7 @@ impl Attempt<'_> {
     pub(super) fn show_target(&self, link: &Link, url: &TargetUrl, is_limited: bool) -> Response {
         let encoded = self.api.encoded_short_url(link.domain(), self.name);
         if !wants_json(&self.request.headers) {
-            let button = is_limited.then(|| self.button(link).leading_to(encoded));
+            let button = is_limited.then(|| self.button().leading_to(encoded));
             return message::preview(&self.visitor(), link, self.api.short_url(link.domain(), self.name), url, button);
         }
         let preview = LinkPreview {
