@@ -502,8 +502,9 @@ class _Cluster:
 
     def interrupt(self, connection: socket.socket) -> None:
         if not self.is_inherited():
+            # `SSLSocket.shutdown` would first turn encryption off, while the other thread may be sending the key.
             with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
+                socket.socket.shutdown(connection, socket.SHUT_RDWR)
 
 
 class _Reserved:

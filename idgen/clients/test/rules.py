@@ -14,6 +14,7 @@ sys.dont_write_bytecode = True
 from bursts import Bursts, JavaFutures, PythonBursts
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
+from keys import PythonKeys
 from kinds import Kinds
 from names import Names
 from options import DynamicOptions, EmptyAddresses, GoOptions, Options, PythonOptions
@@ -379,8 +380,8 @@ class SharingThreads:
 
 
 class Python(
-    Rules, OwnPool, PythonBursts, PythonConnections, PythonOptions, PythonWitnesses, DyingRefills, Serializing,
-    unittest.TestCase,
+    Rules, OwnPool, PythonBursts, PythonConnections, PythonKeys, PythonOptions, PythonWitnesses, DyingRefills,
+    Serializing, unittest.TestCase,
 ):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()
