@@ -133,13 +133,16 @@ class Ids:
 
         Raises `TypeError` or `ValueError` if an address or an option is invalid.
         """
+        # Sentry and Django's debug page show the variables of each frame that an exception has passed.
+        self._key = key
+        del key
         urls = [servers] if isinstance(servers, str) else servers
         self._servers = [_server_url(number, url) for number, url in enumerate(urls, 1)]
         if not self._servers:
             raise ValueError("there must be at least one server")
-        if not isinstance(key, str):
-            raise TypeError(f"the API key must be a str, not {type(key).__name__}")
-        self._key = key.strip(" \t\r\n")  # Keys from files end with a line break.
+        if not isinstance(self._key, str):
+            raise TypeError(f"the API key must be a str, not {type(self._key).__name__}")
+        self._key = self._key.strip(" \t\r\n")  # Keys from files end with a line break.
         self._reserve = min(_seconds("reserve", reserve), _LONGEST_RESERVE)
         self._timeout = None if timeout is None else _seconds("timeout", timeout)
         self._patience = _seconds("patience", patience)
@@ -236,7 +239,10 @@ class Client:
     """Issues the IDs of any number of namespaces, such as one for each tenant. It takes the options of `Ids`."""
 
     def __init__(self, servers: str | Iterable[str], key: str, **options: Any) -> None:
-        self._template = Ids(servers, key, "", **options)
+        self._key = key  # As in `Ids`, no variable may hold it when an exception is raised.
+        del key
+        self._template = Ids(servers, self._key, "", **options)
+        del self._key
         self._by_name: dict[str, Ids] = _NotCopied()
 
     def next(self, namespace: str) -> int:
