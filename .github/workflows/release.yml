@@ -97,8 +97,10 @@ jobs:
           persist-credentials: false
       # With the same tools as in the tests, and without a cache.
       - uses: ./.github/actions/rust
+      - uses: ./.github/actions/micromamba
       - run: |
           .ci/tools --interop
+          . .ci/runtimes
           idgen/clients/package "$RUNNER_TEMP/clients"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -34,11 +34,7 @@ jobs:
       # `make chaos-short` creates its own networks and interrupts them. By default, Ubuntu 24.04 allows this only to
       # root.
       - run: sudo sysctl -q kernel.apparmor_restrict_unprivileged_userns=0
-      # For .ci/chart and .ci/lint. The runner has conda, but no micromamba.
-      - run: |
-          "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/conda" --override-channels \
-            --channel conda-forge micromamba=2.9.0
-          sudo install "$RUNNER_TEMP/conda/bin/micromamba" /usr/local/bin/
+      - uses: ./.github/actions/micromamba
       # The load test and the smoke test have their own jobs.
       - run: make verify
 

@@ -2,4 +2,4 @@
 // Go takes the licence from the top of the repository. A link to it in this directory would prevent that.
 module stint
 
-go 1.19
+go 1.26

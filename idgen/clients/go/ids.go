@@ -8,12 +8,13 @@
 //	id, err := orders.Next(ctx)          // 4711
 //	text, err := orders.Text(ctx, "ord") // "ord_00000000004k8"
 //
-// Require this module, or copy this file into a directory `stint` of yours. It needs Go 1.19 or later, and no other
+// Require this module, or copy this file into a directory `stint` of yours. It needs Go 1.26 or later, and no other
 // modules.
 package stint
 
 import (
 	"bytes"
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/tls"
@@ -23,11 +24,12 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/rand"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -153,7 +155,6 @@ type IDs struct {
 	maxAge  time.Duration // after which reserved IDs are dropped; 0 means never
 	cluster *cluster
 	routes  []*route           // used only by the goroutine that requests IDs
-	random  *rand.Rand         // the same
 	closing context.Context    // ends all requests
 	cancel  context.CancelFunc // ends this context
 	// Whether no IDs are reserved, by choice or because Stint refuses. Used only by the goroutine that requests IDs.
@@ -242,7 +243,7 @@ func New(config Config) *IDs {
 	shared.invalid = config.check()
 	// Splitting an unset variable gives an empty address. A service that needs no IDs yet can start with that.
 	areAllEmpty := strings.TrimSpace(strings.Join(config.Servers, "")) == ""
-	for _, i := range newRandom().Perm(len(config.Servers)) {
+	for _, i := range rand.Perm(len(config.Servers)) {
 		if !areAllEmpty && strings.TrimSpace(config.Servers[i]) == "" {
 			continue
 		}
@@ -252,31 +253,22 @@ func New(config Config) *IDs {
 	return newIDs(config, shared)
 }
 
-// Before Go 1.20, the global source returns the same numbers in each process.
-func newRandom() *rand.Rand { return rand.New(rand.NewSource(time.Now().UnixNano())) }
-
 func newIDs(config Config, shared *cluster) *IDs {
-	if config.Reserve == 0 {
-		config.Reserve = time.Minute
-	}
-	if config.Timeout == 0 {
-		config.Timeout = 3 * time.Second
-	}
+	config.Reserve = cmp.Or(config.Reserve, time.Minute)
+	config.Timeout = cmp.Or(config.Timeout, 3*time.Second)
 	var maxAge time.Duration
 	if config.Namespace == "snowflake" { // These IDs contain the time of their reservation.
-		if maxAge = 2 * config.Reserve; maxAge < time.Second {
-			maxAge = time.Second
-		}
+		maxAge = max(2*config.Reserve, time.Second)
 	}
 	key := strings.Trim(config.Key, " \t\r\n") // Keys from files end with a line break.
 	config.Key = ""
 	ids := &IDs{config: config, maxAge: maxAge, size: 10, usedSince: time.Now()}
 	ids.key, ids.failure, ids.maxCount = func() string { return key }, errNoAnswer, maxCount
-	if strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) >= 0 {
+	if strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {
 		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
 		ids.refusedUntil = time.Now().Add(100 * 365 * 24 * time.Hour)
 	}
-	ids.cluster, ids.random = shared, newRandom()
+	ids.cluster = shared
 	ids.closing, ids.cancel = context.WithCancel(context.Background())
 	for _, each := range shared.servers {
 		ids.routes = append(ids.routes, &route{server: each})
@@ -529,14 +521,14 @@ func (ids *IDs) refill() {
 		return
 	}
 	// At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
-	enough := float64(ids.used) / math.Max(now.Sub(ids.usedSince).Seconds(), 0.001) * ids.config.Reserve.Seconds()
+	enough := float64(ids.used) / max(now.Sub(ids.usedSince).Seconds(), 0.001) * ids.config.Reserve.Seconds()
 	if ids.spare = ids.earn(now) - maxCount; ids.spare > 0 {
 		enough = maxCount
 	}
 	if ids.maxAge == 0 && ids.left > ids.size/2 && ids.left > ids.spare { // The rate has fallen.
 		return
 	}
-	count := math.Min(math.Min(math.Max(enough, 100), float64(ids.maxCount)), float64(10*ids.size))
+	count := min(max(enough, 100), float64(ids.maxCount), float64(10*ids.size))
 	ids.isRefilling = true
 	needed := (finalRefusals + len(ids.routes) - 1) / len(ids.routes)
 	if ids.refusal != nil {
@@ -547,7 +539,7 @@ func (ids *IDs) refill() {
 
 // earn adds the used IDs to the rates. It returns how many IDs this client may hold, if that is more than usual.
 func (ids *IDs) earn(now time.Time) int {
-	elapsed := math.Max(now.Sub(ids.usedSince).Seconds(), 0.001)
+	elapsed := max(now.Sub(ids.usedSince).Seconds(), 0.001)
 	rate := float64(ids.used) / elapsed
 	ids.used, ids.usedSince = 0, now
 	ids.longRate += (ids.longRate - rate) * math.Expm1(-elapsed/longAverage)
@@ -556,7 +548,7 @@ func (ids *IDs) earn(now time.Time) int {
 		return 0
 	}
 	// The last limit is for machines whose int has 32 bits.
-	return int(math.Min(math.Min(ids.longRate*earnedFor, ids.shortRate*ids.config.Reserve.Seconds()), math.MaxInt/2))
+	return int(min(ids.longRate*earnedFor, ids.shortRate*ids.config.Reserve.Seconds(), math.MaxInt/2))
 }
 
 // request asks the servers until one issues IDs, or each has refused as often as needed.
@@ -613,7 +605,7 @@ func (ids *IDs) request(count, needed int) {
 			continue
 		}
 		if retryAfter < pause {
-			retryAfter = pause/2 + time.Duration(ids.random.Int63n(int64(pause/2)))
+			retryAfter = pause/2 + rand.N(pause/2)
 		}
 		next.due = time.Now().Add(retryAfter)
 		if pause < time.Second {
@@ -649,9 +641,7 @@ func (ids *IDs) noteFailure(failed *route, err error, isRefused bool) int {
 	failed.failure = err
 	fewest, all := failed.refusals, err
 	for _, other := range ids.routes {
-		if other.refusals < fewest {
-			fewest = other.refusals
-		}
+		fewest = min(fewest, other.refusals)
 		if other != failed && other.failure != nil {
 			all = fmt.Errorf("%w; %v", all, other.failure)
 		}
@@ -683,7 +673,7 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 		}
 	}
 	if isScrambled { // Their digits say how few there are, so take at most about a thousandth.
-		ids.maxCount = int(math.Min(math.Max(float64(highest/1_000), 100), maxCount))
+		ids.maxCount = int(min(max(highest/1_000, 100), maxCount))
 		ids.isScrambled = true
 	}
 	if ids.closing.Err() == nil {
@@ -766,7 +756,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 	if status < 300 || status >= 500 || status == 408 || status == 425 || status == 429 {
 		seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 		// Maintenance pages often say an hour, but end earlier.
-		retryAfter := time.Duration(math.Min(float64(seconds), 60)) * time.Second
+		retryAfter := time.Duration(min(seconds, 60)) * time.Second
 		err = fmt.Errorf("%s: %v", url, refused)
 		if status == http.StatusTooManyRequests {
 			err = rateLimited{err}
@@ -841,10 +831,8 @@ func (s *slot) release() {
 func (c *cluster) choose(routes []*route, hasRanges bool) *route {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	now, anyAnswers := time.Now(), false
-	for _, each := range routes {
-		anyAnswers = anyAnswers || !each.isSilent()
-	}
+	now := time.Now()
+	anyAnswers := slices.ContainsFunc(routes, func(each *route) bool { return !each.isSilent() })
 	best := routes[0]
 	for _, each := range routes {
 		// One request of each kind finds out whether a silent server is back. More could fill all slots.
@@ -895,7 +883,7 @@ func (c *cluster) renewTokens(sent, received []string) {
 	defer c.mutex.Unlock()
 	var all []string
 	for _, token := range c.tokens {
-		if !contains(sent, token) && !contains(received, token) {
+		if !slices.Contains(sent, token) && !slices.Contains(received, token) {
 			all = append(all, token)
 		}
 	}
@@ -908,21 +896,12 @@ func (c *cluster) renewTokens(sent, received []string) {
 // tokensOf returns each valid token of an answer once.
 func tokensOf(header http.Header) (tokens []string) {
 	seen := map[string]bool{}
-	for _, value := range strings.Split(strings.Join(header.Values("Stint-Witness"), ","), ",") {
+	for value := range strings.SplitSeq(strings.Join(header.Values("Stint-Witness"), ","), ",") {
 		if token := strings.Trim(value, " \t"); validToken.MatchString(token) && !seen[token] {
 			tokens, seen[token] = append(tokens, token), true
 		}
 	}
 	return tokens
-}
-
-func contains(tokens []string, token string) bool {
-	for _, each := range tokens {
-		if each == token {
-			return true
-		}
-	}
-	return false
 }
 
 // disconnect closes the idle connections to a server.
@@ -948,7 +927,9 @@ func (s *server) createClient(transport http.RoundTripper) {
 	s.pool = standard.Clone()
 	s.pool.MaxIdleConnsPerHost, s.pool.IdleConnTimeout = slots, maxIdle
 	// No HTTP/2: requests would share a connection, so one that fails couldn't close it.
-	s.pool.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
+	s.pool.Protocols = new(http.Protocols)
+	s.pool.Protocols.SetHTTP1(true)
+	s.pool.TLSNextProto = nil
 	if s.pool.TLSClientConfig != nil {
 		s.pool.TLSClientConfig.NextProtos = nil
 	}

@@ -7,7 +7,7 @@
  *     await orders.next();       // 4711
  *     await orders.text('ord');  // 'ord_00000000004k8'
  *
- * Install the package `stint-ids`, or copy this file into your project. It needs Node.js 18 or later, and no packages.
+ * Install the package `stint-ids`, or copy this file into your project. It needs Node.js 22 or later, and no packages.
  */
 
 const { X509Certificate, randomUUID } = require('node:crypto');

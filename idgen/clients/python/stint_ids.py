@@ -5,7 +5,7 @@
     orders.text("ord")         # "ord_00000000004k8"
     await orders.next_async()  # 4713
 
-Install the package `stint-ids`, or copy this file into your project. It needs Python 3.8 or later, and no packages.
+Install the package `stint-ids`, or copy this file into your project. It needs Python 3.11 or later, and no packages.
 """
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ import types
 import urllib.parse
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn, Self
 
 _VERSION = "0.1.24"
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
@@ -98,7 +98,7 @@ class _Answer(NamedTuple):
     tokens: list[str]  # the valid ones that it carries
 
 
-class _NotCopied(dict):  # type: ignore[type-arg]  # Python 3.8 can't subclass `dict[…]`.
+class _NotCopied(dict[Any, Any]):
     """A dict that `pickle` and `deepcopy` replace by an empty one. Two copies of a reserved ID would both issue it."""
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -221,7 +221,7 @@ class Ids:
         self._reserved().clear()
         _disconnect(self._reserved().cluster.servers)
 
-    def __enter__(self) -> Ids:  # noqa: PYI034 (`Self` needs Python 3.11)
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -308,7 +308,7 @@ class _Call:
         # A number that is requested later would probably arrive after the call has given up, and be lost.
         self.send_by = time.monotonic() + 0.9 * ids._patience
 
-    def __enter__(self) -> _Call:  # noqa: PYI034 (`Self` needs Python 3.11)
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -516,8 +516,8 @@ class _Cluster:
 class _Reserved:
     """The reserved IDs of one process.
 
-    Before Python 3.10, a signal handler can raise an exception between any two instructions of a caller's thread, as
-    Celery's time limit does. That may lose an ID, but must neither repeat one nor leave a lock held.
+    A signal handler can raise an exception almost anywhere in a caller's thread, as Celery's time limit does. That may
+    lose an ID, but must neither repeat one nor leave a lock held.
     """
 
     def __init__(self, ids: Ids, process: tuple[int, int]) -> None:
@@ -559,7 +559,7 @@ class _Reserved:
         return number if self.forks == _forks else None  # Another greenlet may have forked meanwhile.
 
     def unlock(self) -> None:
-        """Releases the lock if an exception came just before `with` could do so."""
+        """Releases the lock if `with` couldn't. In Python 3.14.0, a signal can come right after it has got the lock."""
         with contextlib.suppress(RuntimeError):  # This thread doesn't hold it.
             self.lock.release()
 

@@ -143,7 +143,7 @@ public class Program {
   /** Futures are never woken. So a blocking call waits behind them, and stands for an average one, which is halfway. */
   private static long sleeps(int count) {
     var calls = Stream.generate(ids::nextAsync).limit(count - 1).toList();
-    long thread = Thread.currentThread().getId();
+    long thread = Thread.currentThread().threadId();
     long before = ManagementFactory.getThreadMXBean().getThreadInfo(thread).getWaitedCount();
     ids.next();
     long waits = ManagementFactory.getThreadMXBean().getThreadInfo(thread).getWaitedCount() - before;
@@ -180,7 +180,7 @@ public class Program {
     }
   }
 
-  /** Java 17 has no virtual threads, so this looks for what pins them in Java 21: waiting in or for a monitor. */
+  /** Looks for what pins a virtual thread in Java 21, though not in later ones: waiting in or for a monitor. */
   private static boolean pins() {
     var caller = new Thread(() -> answer(new String[] {"text", "ord"}));
     caller.start();

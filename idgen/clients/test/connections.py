@@ -113,7 +113,7 @@ class PythonConnections:
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_it_survives_the_forks_and_timeouts_of_gevent(self) -> None:
-        self.run_python("/usr/bin/python3", str(HERE / "greenlets.py"))
+        self.run_python(sys.executable, str(HERE / "greenlets.py"))
 
     def test_an_exception_from_a_signal_handler_repeats_no_id_and_keeps_no_lock(self) -> None:
         self.run_python(sys.executable, str(HERE / "interruptions.py"))
@@ -122,7 +122,7 @@ class PythonConnections:
         self.run_python(sys.executable, str(HERE / "lookups.py"))
 
     def test_lookups_work_under_gevent(self) -> None:
-        self.run_python("/usr/bin/python3", "-m", "gevent.monkey", str(HERE / "lookups.py"))
+        self.run_python(sys.executable, "-m", "gevent.monkey", str(HERE / "lookups.py"))
 
     def test_there_can_be_more_clients_than_open_files(self) -> None:
         script = f"""if True:

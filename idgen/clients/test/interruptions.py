@@ -1,4 +1,4 @@
-"""The Python client with an exception before each instruction of a call, as from a signal on Python 3.8 and 3.9.
+"""The Python client with an exception before each instruction of a call, as from a signal handler.
 
 rules.py runs this file.
 """

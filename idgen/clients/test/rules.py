@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""What all clients must do, tested against a server that misbehaves: rules.py DIR, after `build DIR`."""
+"""What all clients must do, tested against a server that misbehaves: `DIR/python3 rules.py DIR`, after `build DIR`."""
 import contextlib
 import os
 import pathlib

@@ -14,8 +14,7 @@ use crate::support::{DEADLINE, TestNode, create_orders, free_address, in_paralle
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
 pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
 
-/// The directory with a test program for each language. They are built once. If a language isn't installed, this fails
-/// and names it.
+/// The directory with a test program for each language. They are built once, with the latest runtimes.
 pub(crate) async fn programs() -> &'static Path {
     static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
     let build = || async {
@@ -63,9 +62,9 @@ impl TestClient {
 async fn every_client_follows_the_same_rules() {
     let programs = programs().await;
     in_parallel(LANGUAGES.len(), ["Python", "JavaScript", "Java", "Go", "Rust"], |language| async move {
-        let mut rules = Command::new("python3");
+        let mut rules = Command::new(programs.join("python3"));
         let output = rules.arg(format!("{TESTS}/rules.py")).arg(programs).arg(language).output().await;
-        let output = output.expect("Python is installed");
+        let output = output.expect("it was built");
         assert!(output.status.success(), "{language}: {}", String::from_utf8_lossy(&output.stderr));
     })
     .await;
@@ -117,11 +116,12 @@ async fn clients_with_default_options_keep_the_order_of_an_ordered_namespace() {
 
 /// Runs a JavaScript program against a new node, and returns the numbers that it prints.
 async fn run_script(name: &str) -> Vec<u64> {
+    let mut command = Command::new(programs().await.join("node"));
     let node = TestNode::start().await;
     create_orders(&node.client()).await;
     let script = format!("{TESTS}/{name}");
     let server = format!("http://{}", node.node.address);
-    let output = Command::new("node").args([&script, &server, node.key.as_str(), "orders"]).output().await.unwrap();
+    let output = command.args([&script, &server, node.key.as_str(), "orders"]).output().await.unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     numbers(String::from_utf8(output.stdout).unwrap().trim())
 }

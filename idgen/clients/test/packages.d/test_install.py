@@ -123,7 +123,6 @@ class JavaScript(Package):
         project.copy("use.mts")
         project.run(block("ids/clients.md", "npm install") + f"{self.TSC} use.mts")
         self.check_program(project, "node use.mjs", unknown="unable to verify", misnamed="altnames")
-        self.check_id(project.run(f"'{TOOLS.parent}/old-node/bin/node' use.mjs \"$@\"", NODE, "-"))
         installed = project.path / "node_modules/stint-ids"
         self.assertEqual((installed / "LICENSE").read_bytes(), LICENCE)
         self.assertEqual(json.loads((installed / "package.json").read_text())["version"], VERSION)
@@ -138,7 +137,7 @@ class JavaScript(Package):
             new Ids(process.env.STINT_SERVERS, process.env.STINT_KEY, 'orders').next().then(console.log);""",
         )
         project.run(block("ids/clients.md", "npm install") + f"{self.TSC} use.cts")
-        self.check_id(project.run(f"'{TOOLS.parent}/old-node/bin/node' use.cjs"))
+        self.check_id(project.run("node --no-experimental-require-module use.cjs"))  # as in Jest
         are_same = "it.Refused === require('stint-ids').Refused"
         compare = f"import('stint-ids').then((it) => console.log({are_same}, !!process.features.require_module))"
         self.assertIn(project.run('node -e "$1"', compare), ("true true\n", "false false\n"))
@@ -197,7 +196,7 @@ class Java(Package):
             "pom.xml",
             f"""<project>
               <modelVersion>4.0.0</modelVersion><groupId>use</groupId><artifactId>use</artifactId><version>1</version>
-              <properties><maven.compiler.release>17</maven.compiler.release></properties>
+              <properties><maven.compiler.release>21</maven.compiler.release></properties>
               <dependencies>{block("ids/clients.md", "<dependency>")}</dependencies>
               <build><plugins>{plugins}</plugins></build>
             </project>""",
@@ -234,7 +233,7 @@ class Java(Package):
     def test_the_bean_for_spring_gets_ids_and_is_closed_with_its_context(self) -> None:
         project = Project("java")
         project.copy("UseSpring.java")
-        # Debian has no Spring Boot, and its Spring can't extend a @Configuration on Java 17.
+        # Debian has no Spring Boot, and its Spring can't extend a @Configuration on today's Java.
         of_boot = r'import .*\.boot\..*|@\w*ConfigurationProperties\(.*\)|@DefaultValue\("\w+"\)'
         recipe = re.sub(of_boot, "", block("ids/clients.md", "@Bean"))
         recipe = recipe.replace("@Configuration", "@org.springframework.stereotype.Component")
