@@ -10,7 +10,8 @@
 
 import { X509Certificate, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { Agent, request } from 'node:https';
+import http from 'node:http';
+import https from 'node:https';
 import { createSecureContext } from 'node:tls';
 
 const VERSION = '0.1.24';
@@ -43,8 +44,6 @@ const MISDIRECTED = 'the answer is for another namespace: check the proxy';
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
-let closingHeaders = { Connection: 'close' }; // none if `fetch` refuses this one
-
 /** Stint refused to issue IDs, and will refuse again until somebody fixes the cause. */
 export class Refused extends Error {
   name = 'Refused';
@@ -73,7 +72,6 @@ class Server {
   issued = 0;
   answered = 0;
   unanswered = 0;
-  hasFailed = false; // since it last issued IDs
 
   /**
    * @param {string} url
@@ -81,8 +79,13 @@ class Server {
    */
   constructor(url, secureContext) {
     this.url = new URL(`${url.trim().replace(/\/+$/, '')}/api/v1/ids`);
-    if (secureContext && this.url.protocol === 'https:') {
-      this.agent = new Agent({ secureContext, keepAlive: true, timeout: MAX_IDLE });
+    const options = { keepAlive: true, timeout: MAX_IDLE };
+    if (this.url.protocol === 'https:') {
+      this.protocol = https;
+      this.agent = new https.Agent({ ...options, secureContext, proxyEnv: https.globalAgent.options?.proxyEnv });
+    } else {
+      this.protocol = http;
+      this.agent = new http.Agent({ ...options, proxyEnv: {} }); // A proxy could read the key.
     }
   }
 
@@ -106,14 +109,12 @@ class Server {
     this.requests[hasRanges] -= 1;
     if (isAnswered) this.answered = Math.max(this.answered, began);
     else this.unanswered = Math.max(this.unanswered, began);
-    if (hasIds) this.hasFailed = false;
     if (hasIds) this.issued = Math.max(this.issued, began);
   }
 
-  /** Closes the idle connections. Those of `fetch` can only end with their next request. */
+  /** Closes the idle connections. */
   disconnect() {
-    this.hasFailed = true;
-    for (const socket of Object.values(this.agent?.freeSockets ?? {}).flat()) socket.destroy();
+    for (const socket of Object.values(this.agent.freeSockets ?? {}).flat()) socket.destroy();
   }
 }
 
@@ -262,14 +263,14 @@ export class Ids {
     this.#headers = {
       Authorization: `Bearer ${this.#key}`,
       'Content-Type': 'application/json',
-      'User-Agent': `stint-ids-javascript/${VERSION}`, // A browser's `fetch` may drop it, without an error.
+      'User-Agent': `stint-ids-javascript/${VERSION}`,
     };
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
     this.#options = {
       reserve: Math.min(reserve, LONGEST_RESERVE),
-      timeout: Math.min(Math.ceil(timeout), LONGEST_TIMER), // `AbortSignal.timeout` refuses fractions.
+      timeout: Math.min(timeout, LONGEST_TIMER),
       patience,
       bigint,
     };
@@ -454,7 +455,7 @@ export class Ids {
         retryAfter = answer.retryAfter;
       } catch (error) {
         // Whatever it is, another server may work.
-        this.#failures.set(server, `${server.url} failed: ${this.#withoutKey(`${error.cause ?? error}`)}`);
+        this.#failures.set(server, `${server.url} failed: ${this.#withoutKey(describe(error))}`);
       } finally {
         server.record(hasRanges, began, status !== undefined, ranges.length > 0);
       }
@@ -557,28 +558,8 @@ export class Ids {
   }
 
   async #post(server, count, tokens) {
-    // Programs may have given `fetch` a proxy or authorities, so it stays the default.
-    const send = server.agent ? fetchWith(server.agent) : fetch;
-    const isReused = server.agent || (server.url.protocol === 'https:' && !server.hasFailed);
-    const headers = tokens.length > 0 ? { ...this.#headers, 'Stint-Witness': tokens.join(',') } : this.#headers;
-    const post = () =>
-      send(server.url, {
-        method: 'POST',
-        // Next.js answers a request from its cache if it looks like an earlier one, even a POST with `no-store`.
-        headers: { ...headers, ...(isReused ? {} : closingHeaders), 'X-Request-Id': randomUUID() },
-        next: { internal: true }, // Otherwise Next.js keeps a file for each request.
-        body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
-        redirect: 'manual',
-        signal: AbortSignal.timeout(this.#options.timeout),
-      });
-    const answer = await post().catch((error) => {
-      // Node.js 18.12 refuses this header before it sends anything, and 18.15 accepts it.
-      if (error.cause?.message !== 'invalid connection header') throw error;
-      closingHeaders = {};
-      return post();
-    });
-    const text = await readText(answer.body ?? []);
-    if (tokens.length > 0 && [400, 431].includes(answer.status) && !this.#isClosed) {
+    const { answer, text } = await this.#send(server, count, tokens);
+    if (tokens.length > 0 && [400, 431].includes(answer.statusCode) && !this.#isClosed) {
       server.disconnect();
       return this.#post(server, count, []); // A proxy may refuse the header.
     }
@@ -590,9 +571,38 @@ export class Ids {
       body = {}; // the answer of a proxy
     }
     // Maintenance pages often say an hour, but end earlier.
-    const retryAfter = Math.min(Number(answer.headers.get('Retry-After')) || 0, 60) * 1_000;
-    const witness = answer.headers.get('Stint-Witness') ?? '';
-    return { status: answer.status, retryAfter, body, sent: tokens, witness };
+    const retryAfter = Math.min(Number(answer.headers['retry-after']) || 0, 60) * 1_000;
+    const witness = answer.headers['stint-witness'] ?? '';
+    return { status: answer.statusCode, retryAfter, body, sent: tokens, witness };
+  }
+
+  /**
+   * Sends one request, and reads its answer. This doesn't use `fetch`, whose connections can't be closed. With HTTP/2,
+   * it would keep asking a dead node behind a load balancer.
+   */
+  async #send(server, count, tokens) {
+    // Cloudflare Workers pass the request on to `fetch`, where Next.js answers it from its cache if it looks like an
+    // earlier one.
+    const headers = { ...this.#headers, 'X-Request-Id': randomUUID() };
+    if (tokens.length > 0) headers['Stint-Witness'] = tokens.join(',');
+    const body = JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' });
+    // `request` is looked up now, because mocks replace it.
+    const request = server.protocol.request(server.url, { method: 'POST', headers, agent: server.agent });
+    const { promise, resolve, reject } = Promise.withResolvers();
+    // Destroying the request isn't enough while it waits for a proxy's answer to CONNECT.
+    const fail = (error) => {
+      reject(error);
+      request.destroy();
+    };
+    const timer = setTimeout(() => fail(new Error('timed out')), this.#options.timeout);
+    request.on('error', fail);
+    request.on('response', (answer) => readText(answer).then((text) => resolve({ answer, text }), fail));
+    request.end(body);
+    try {
+      return await promise;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   /** Waits for `sleeper.wake()`, at most `ms`. The pause of a refill doesn't keep the process running. */
@@ -711,18 +721,9 @@ function readAuthorities(file) {
   }
 }
 
-/** Returns as much of `fetch` as the client needs. The real one takes a certificate authority only with a package. */
-function fetchWith(agent) {
-  return async (url, { method, headers, body, signal }) => {
-    const answer = await new Promise((resolve, reject) => {
-      request(url, { method, headers, signal, agent }, resolve).on('error', reject).end(body);
-    });
-    return {
-      status: answer.statusCode,
-      headers: { get: (name) => answer.headers[name.toLowerCase()] },
-      body: answer,
-    };
-  };
+/** If a name has several addresses, the error has no message, but one further error for each address. */
+function describe(error) {
+  return (error.errors ?? [error]).join(', ');
 }
 
 /** Reads the body of an answer. Leaving the loop early closes the connection. */

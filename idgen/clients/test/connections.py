@@ -11,8 +11,10 @@ import sys
 import tempfile
 import urllib.parse
 
+from nginx import balancing_nginx
 from servers import KEY, Compact, Periodic, Server, TlsServer, balancer, problem
 from tenants import tenants
+from witnesses import Witnessed
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -61,6 +63,22 @@ class Connections:
             wrong.answer = lambda _, ids=ids: (200, ids)
             self.assertEqual(self.first_success("runs 1"), "7-7")
             self.ask("close")
+
+    def test_behind_nginx_with_http_2_it_leaves_a_node_that_hangs_or_fails_and_keeps_its_tokens(self) -> None:
+        freeze = self.freeze()
+        for fault in (lambda *_: freeze(""), lambda *_: problem(503, "unavailable")(1)):
+            first, later, authority = Witnessed("first"), Witnessed("later"), self.tls_server().authority
+            with (
+                balancing_nginx(authority.parent, first, later) as nginx,
+                self.another_program(NODE_EXTRA_CA_CERTS=str(authority)),
+            ):
+                if not isinstance(self, JavaScriptConnections):  # which must also work without `caFile`
+                    self.ask(f"trust {urllib.parse.quote(str(authority))}")
+                self.open_on_demand(nginx, timeout=3, patience=15)
+                self.each("a")
+                first.fault = fault
+                self.each("a")
+                self.assertRegex(",".join(later.sent[-1]), r"^(first|later)-\d$")
 
 
 class OwnPool:
