@@ -27,6 +27,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -63,7 +64,8 @@ const (
 
 var validToken = regexp.MustCompile(`^[A-Za-z0-9_-]{1,120}$`)
 
-var validServer = regexp.MustCompile(`^(?i)https?://[^/]`)
+// One address, without a password or a query.
+var validServer = regexp.MustCompile(`^(?i)https?://[^\s,@?#]+$`)
 
 // A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
 var tooFewLeft = map[string]bool{
@@ -73,7 +75,7 @@ var tooFewLeft = map[string]bool{
 // ErrClosed means that Close was called.
 var ErrClosed = errors.New("stint: the client is closed")
 
-// ErrInvalidConfig means that an address has no scheme, or that a time is negative. Test for it with errors.Is.
+// ErrInvalidConfig means that an address or an option is invalid. Test for it with errors.Is.
 var ErrInvalidConfig = errors.New("stint: invalid Config")
 
 // RefusedError means that Stint refused to issue IDs, and will refuse again until somebody fixes the cause.
@@ -116,17 +118,28 @@ type Config struct {
 	Timeout   time.Duration // how long one request to a server may take; by default 3 seconds
 }
 
-// MarshalJSON masks the key, for loggers such as slog's JSON handler. json.Unmarshal still reads it.
-func (c Config) MarshalJSON() ([]byte, error) {
-	type fields Config // without this method
+// masked returns a Config without the key, and without invalid addresses, which may contain a password.
+func (c Config) masked() Config {
 	c.Key = "***"
-	return json.Marshal(fields(c))
+	c.Servers = slices.Clone(c.Servers)
+	for i, address := range c.Servers {
+		if address = strings.TrimSpace(address); address != "" && !isServer(address) {
+			c.Servers[i] = "***"
+		}
+	}
+	return c
 }
 
-// String masks the key, for fmt and log.
+// MarshalJSON masks the secrets, for loggers such as slog's JSON handler. json.Unmarshal still reads the key.
+func (c Config) MarshalJSON() ([]byte, error) {
+	type fields Config // without this method
+	return json.Marshal(fields(c.masked()))
+}
+
+// String masks the secrets, for fmt and log.
 func (c Config) String() string {
-	return fmt.Sprintf("{Servers:%v Key:*** Namespace:%s Reserve:%v Timeout:%v}",
-		c.Servers, c.Namespace, c.Reserve, c.Timeout)
+	type fields Config // without this method
+	return fmt.Sprintf("%+v", fields(c.masked()))
 }
 
 // GoString is String for the verb %#v.
@@ -134,9 +147,10 @@ func (c Config) GoString() string { return "stint.Config" + c.String() }
 
 func (c Config) check() error {
 	for i, address := range c.Servers {
-		if address = strings.TrimSpace(address); address != "" && !validServer.MatchString(address) {
+		if address = strings.TrimSpace(address); address != "" && !isServer(address) {
 			// The error doesn't quote the URL, which may contain a password.
-			return fmt.Errorf("%w: server number %d must be a URL such as http://node-1:8080", ErrInvalidConfig, i+1)
+			const form = "a URL such as http://node-1:8080, without a user, a password or a query"
+			return fmt.Errorf("%w: server number %d must be %s", ErrInvalidConfig, i+1, form)
 		}
 	}
 	if c.Reserve < 0 {
@@ -148,9 +162,18 @@ func (c Config) check() error {
 	return nil
 }
 
+func isServer(address string) bool {
+	parsed, err := url.Parse(address)
+	if err != nil || parsed.Hostname() == "" {
+		return false
+	}
+	_, err = strconv.ParseUint(cmp.Or(parsed.Port(), "80"), 10, 16)
+	return err == nil && validServer.MatchString(address) && strings.Count(address, "://") == 1
+}
+
 // IDs issues the IDs of one namespace. All goroutines can share it.
 type IDs struct {
-	config  Config        // without the key
+	config  Config        // without secrets
 	key     func() string // fmt can't print what a function holds
 	maxAge  time.Duration // after which reserved IDs are dropped; 0 means never
 	cluster *cluster
@@ -247,8 +270,8 @@ func New(config Config) *IDs {
 		if !areAllEmpty && strings.TrimSpace(config.Servers[i]) == "" {
 			continue
 		}
-		url := strings.TrimRight(strings.TrimSpace(config.Servers[i]), "/") + "/api/v1/ids"
-		shared.servers = append(shared.servers, &server{url: url, requests: map[bool]int{}})
+		endpoint := strings.TrimRight(strings.TrimSpace(config.Servers[i]), "/") + "/api/v1/ids"
+		shared.servers = append(shared.servers, &server{url: endpoint, requests: map[bool]int{}})
 	}
 	return newIDs(config, shared)
 }
@@ -261,7 +284,7 @@ func newIDs(config Config, shared *cluster) *IDs {
 		maxAge = max(2*config.Reserve, time.Second)
 	}
 	key := strings.Trim(config.Key, " \t\r\n") // Keys from files end with a line break.
-	config.Key = ""
+	config = config.masked()
 	ids := &IDs{config: config, maxAge: maxAge, size: 10, usedSince: time.Now()}
 	ids.key, ids.failure, ids.maxCount = func() string { return key }, errNoAnswer, maxCount
 	if strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {
@@ -700,7 +723,6 @@ func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *Refu
 
 // post requests IDs from one server. After an error, don't ask it again before the returned time has passed.
 func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Duration, error) {
-	url := to.url
 	ctx, cancel := context.WithTimeout(ids.closing, ids.config.Timeout)
 	defer cancel()
 	form, read := "ranges", rangesOf
@@ -711,7 +733,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 	if err != nil {
 		return nil, 0, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to.url, bytes.NewReader(body))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -735,7 +757,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 		return nil, 0, silence{err}
 	}
 	if len(text) > maxAnswerBytes {
-		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", url)
+		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", to.url)
 	}
 	status := response.StatusCode
 	if len(tokens) > 0 && (status == 400 || status == 431) { // A proxy may refuse the header.
@@ -745,7 +767,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 	var answer issuedIDs
 	if status == http.StatusOK && json.Unmarshal(text, &answer) == nil {
 		if answer.Namespace != nil && *answer.Namespace != ids.config.Namespace {
-			return nil, 0, fmt.Errorf("%s: %s", url, misdirected)
+			return nil, 0, fmt.Errorf("%s: %s", to.url, misdirected)
 		}
 		if ranges := read(answer); len(ranges) > 0 {
 			ids.cluster.renewTokens(tokens, tokensOf(response.Header))
@@ -757,7 +779,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 		seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 		// Maintenance pages often say an hour, but end earlier.
 		retryAfter := time.Duration(min(seconds, 60)) * time.Second
-		err = fmt.Errorf("%s: %v", url, refused)
+		err = fmt.Errorf("%s: %v", to.url, refused)
 		if status == http.StatusTooManyRequests {
 			err = rateLimited{err}
 		}
@@ -921,10 +943,17 @@ func (s *server) createClient(transport http.RoundTripper) {
 		transport = http.DefaultTransport
 	}
 	standard, isStandard := transport.(*http.Transport)
-	if !isStandard {
+	switch {
+	case isStandard:
+		s.pool = standard.Clone()
+	case s.isPlain() && s.hasProxy():
+		s.pool = &http.Transport{} // The program's own transport probably wraps one that obeys HTTP_PROXY.
+	default:
 		return
 	}
-	s.pool = standard.Clone()
+	if s.isPlain() {
+		s.pool.Proxy = nil // A proxy could read the key.
+	}
 	s.pool.MaxIdleConnsPerHost, s.pool.IdleConnTimeout = slots, maxIdle
 	// No HTTP/2: requests would share a connection, so one that fails couldn't close it.
 	s.pool.Protocols = new(http.Protocols)
@@ -934,6 +963,18 @@ func (s *server) createClient(transport http.RoundTripper) {
 		s.pool.TLSClientConfig.NextProtos = nil
 	}
 	s.http.Transport = s.pool
+}
+
+func (s *server) isPlain() bool { return strings.HasPrefix(strings.ToLower(s.url), "http:") }
+
+// hasProxy says whether the environment names a proxy for this server.
+func (s *server) hasProxy() bool {
+	parsed, err := url.Parse(s.url)
+	if err != nil {
+		return false
+	}
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: parsed})
+	return proxy != nil
 }
 
 // isSilent is false if a later request was answered, because then only one namespace was slow.

@@ -41,6 +41,7 @@ const SWITCHES = ['bigint', 'onDemand'];
 const OPTIONS = [...TIMES, ...SWITCHES, 'caFile'];
 const MAX_TOKENS = 32; // With 120 characters each, they fit into a header of 4 KiB.
 const TOKEN = /^[ \t]*([A-Za-z0-9_-]{1,120})[ \t]*$/;
+const SERVER = /^https?:\/\/(?!\/|.*:\/\/)[^\s,@?#]+$/i; // one address, without a password or a query
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
 const MISDIRECTED = 'the answer is for another namespace: check the proxy';
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
@@ -158,9 +159,11 @@ class Cluster {
   constructor(urls, caFile) {
     const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
     for (const [place, url] of [urls].flat().entries()) {
-      if (typeof url !== 'string' || !/^\s*https?:\/\/[^/\s]/i.test(url)) {
+      if (typeof url !== 'string' || !SERVER.test(url.trim()) || !URL.canParse(url)) {
         // The error doesn't quote the URL, which may contain a password.
-        throw new TypeError(`server number ${place + 1} must be a URL such as http://node-1:8080`);
+        throw new TypeError(
+          `server number ${place + 1} must be a URL such as http://node-1:8080, without a user, a password or a query`,
+        );
       }
       this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, context));
     }

@@ -60,6 +60,7 @@ _LONGEST_WAIT = 24 * 86_400  # seconds; sockets take at most 2**31 milliseconds
 _LONGEST_RESERVE = 365 * 86_400  # seconds; an endless one couldn't be multiplied by a rate of 0
 _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
+_SERVER = re.compile(r"https?://(?!/|.*://)[^\s,@?#]+", re.IGNORECASE)  # one address, without a password or a query
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
@@ -949,13 +950,16 @@ def _seconds(name: str, value: object) -> float:
 
 
 def _server_url(number: int, text: object) -> urllib.parse.SplitResult:
-    message = f"server number {number} must be a URL such as http://node-1:8080"  # Its text may contain a password.
+    # The message doesn't quote the text, which may contain a password.
+    message = f"server number {number} must be a URL such as http://node-1:8080, without a user, a password or a query"
     if not isinstance(text, str):
         raise TypeError(message)
-    url = urllib.parse.urlsplit(text.strip())
-    if url.scheme not in ("http", "https") or not url.hostname:
-        raise ValueError(message)
-    return url
+    if _SERVER.fullmatch(text.strip()):
+        with contextlib.suppress(ValueError):  # for a wrong port or IPv6 address
+            url = urllib.parse.urlsplit(text.strip())
+            if url.hostname and url.port != 0:
+                return url
+    raise ValueError(message)
 
 
 def _read_authorities(path: str | os.PathLike[str]) -> str:

@@ -53,7 +53,7 @@ public class Program {
       return switch (line[0]) {
         case "open" -> {
           String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
-          var servers = List.of(URLDecoder.decode(line[1], StandardCharsets.UTF_8).split(","));
+          var servers = Stream.of(line[1].split(",")).map(url -> URLDecoder.decode(url, StandardCharsets.UTF_8)).toList();
           ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           namespace = line[3];
@@ -113,6 +113,7 @@ public class Program {
     } catch (IllegalStateException error) {
       return "closed";
     } catch (IllegalArgumentException error) {
+      lastError = error;
       return "invalid " + error.getMessage();
     }
   }

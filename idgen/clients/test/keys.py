@@ -1,7 +1,53 @@
 """The rules of rules.py for places that must not get the API key or another secret."""
+import contextlib
+import socket
 import sys
+import types
 
 from servers import KEY
+
+
+class Keys:
+    @contextlib.contextmanager
+    def program_with_proxy(self):
+        """Yields the socket of the environment's proxy, which never answers."""
+        with socket.create_server(("127.0.0.1", 0)) as proxy:
+            url = f"http://127.0.0.1:{proxy.getsockname()[1]}"
+            variables = dict.fromkeys(["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy"], url)
+            variables |= {"NO_PROXY": "", "no_proxy": "", "NODE_USE_ENV_PROXY": "1", "NODE_NO_WARNINGS": "1"}
+            # Go uses no proxy for a loopback address, so the server needs a name.
+            with self.program_with_hosts(["127.0.0.1"], **variables):
+                yield proxy
+
+    def assert_reached_directly(self, proxy):
+        self.open(types.SimpleNamespace(url=f"http://ids.test:{self.server.server_port}"), patience=5)
+        self.assertEqual(self.ask("runs 1"), "1-1")
+        proxy.setblocking(False)
+        self.assertRaises(BlockingIOError, proxy.accept)
+
+    def test_plain_http_does_not_go_through_the_proxy_of_the_environment(self):
+        with self.program_with_proxy() as proxy:
+            self.assert_reached_directly(proxy)
+
+
+class ProxyForHttps:
+    """For languages in which the client obeys `HTTPS_PROXY`."""
+
+    def test_https_goes_through_the_proxy_and_times_out_if_that_is_silent(self):
+        with self.program_with_proxy() as proxy:
+            self.open(types.SimpleNamespace(url="https://ids.test:1"), timeout=0.3, patience=0.5)
+            self.assertEqual(self.ask("runs 1"), "unavailable")
+            proxy.settimeout(30)
+            with proxy.accept()[0] as connection:
+                self.assertRegex(connection.recv(1_000), b"^CONNECT ids.test:1 ")
+                self.wait_for(lambda: "ids.test:1" in self.ask("status"))
+
+
+class GoKeys(ProxyForHttps):
+    def test_plain_http_does_not_go_through_the_proxy_of_a_wrapped_transport(self):
+        with self.program_with_proxy() as proxy:
+            self.ask("wrap")
+            self.assert_reached_directly(proxy)
 
 
 class PythonKeys:

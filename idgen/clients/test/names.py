@@ -18,7 +18,7 @@ DEAD = [f"127.0.0.{number}" for number in range(2, 14)]
 
 class Names:
     @contextlib.contextmanager
-    def program_with_hosts(self, addresses: list[str] | None) -> Iterator[None]:
+    def program_with_hosts(self, addresses: list[str] | None, **variables: str) -> Iterator[None]:
         """Without addresses, the file is a pipe that nobody writes to, so each lookup hangs."""
         if subprocess.run(["sh", "-c", " ".join([*ISOLATED, "true"])], capture_output=True, check=False).returncode:
             self.skipTest("it needs a mount namespace")
@@ -28,7 +28,7 @@ class Names:
         else:
             hosts.write_text("".join(f"{address} ids.test\n" for address in addresses))
         mount = ["sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
-        with self.another_program(launcher=[*ISOLATED, *mount]):
+        with self.another_program(launcher=[*ISOLATED, *mount], **variables):
             try:
                 yield
             finally:

@@ -23,6 +23,18 @@ class Options:
         for address in (f"localhost:{port}", f"127.0.0.1:{port}", f"ftp://127.0.0.1:{port}", "http://", KEY):
             self.assert_refused("server number 2 must be a URL", servers=f"{self.server.url},{address}")
 
+    def test_an_address_with_a_password_or_a_query_is_refused_and_not_quoted(self) -> None:
+        host = f"127.0.0.1:{self.server.server_port}"
+        for address in (f"user:{KEY}@{host}", f"user:a/{KEY}@{host}", f"user:{KEY}", f"{host}?token={KEY}", f"[{KEY}"):
+            self.assert_refused("server number 1 must be a URL", servers=f"http://{address}")
+            self.assertNotIn(KEY, self.ask("why"))
+
+    def test_two_addresses_in_one_string_and_an_impossible_port_are_refused(self) -> None:
+        url = self.server.url
+        pairs = [f"{url}{end}{separator}{url}" for end in ("", "/") for separator in ("%2C", "%20", ";")]
+        for address in (*pairs, "http://node-1%2Cnode-2", "http://127.0.0.1:80800"):
+            self.assert_refused("server number 1 must be a URL", servers=address)
+
     def test_negative_times_are_refused(self) -> None:
         self.assert_refused("reserve", reserve=-1)
         self.assert_refused("timeout", timeout=-1)
@@ -86,6 +98,11 @@ class EmptyAddresses:
         self.server.answer = problem(401, "unauthorized")
         self.assertEqual(self.try_open(f",{self.server.url}", patience=10), "ok")
         self.assertEqual(self.ask("runs 1"), "refused 401 unauthorized")
+
+
+class JavaOptions:
+    def test_a_host_with_an_underscore_is_refused(self) -> None:
+        self.assert_refused("host has no `_`", servers="http://stint_node:8080")
 
 
 class GoOptions:

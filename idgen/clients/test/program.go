@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"net/url"
 	"os"
 	"strconv"
@@ -59,10 +60,13 @@ func run(line []string) (string, error) {
 	switch line[0] {
 	case "open":
 		patience = seconds(line[6])
-		servers, _ := url.PathUnescape(line[1])
+		servers := strings.Split(line[1], ",")
+		for i, server := range servers {
+			servers[i], _ = url.PathUnescape(server)
+		}
 		key, _ := url.PathUnescape(line[2])
 		config = stint.Config{
-			Servers:   strings.Split(servers, ","),
+			Servers:   servers,
 			Key:       key,
 			Namespace: line[3],
 			Reserve:   seconds(line[4]) + 1, // 0 would mean the default.
@@ -80,6 +84,8 @@ func run(line []string) (string, error) {
 	case "check":
 		_, err := stint.NewOnDemand(config, "")
 		return "ok", err
+	case "wrap":
+		http.DefaultTransport = struct{ http.RoundTripper }{http.DefaultTransport}
 	case "demand":
 		onDemand = true
 	case "trust":

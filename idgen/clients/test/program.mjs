@@ -15,7 +15,7 @@ const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
     const options = { reserve, timeout, patience, bigint: true, caFile, onDemand };
-    const urls = decodeURIComponent(servers).split(',');
+    const urls = servers.split(',').map(decodeURIComponent);
     onDemand = undefined;
     caFile = undefined;
     ids = new Ids(urls, decodeURIComponent(key), namespace, options);

@@ -5,6 +5,7 @@ It reads commands from stdin and answers each with a line:
     open SERVERS KEY NAMESPACE RESERVE TIMEOUT PATIENCE    ok (SERVERS are separated by commas, times are seconds)
     create Ids|Client JSON                                 ok if it accepts these options (Python, JavaScript)
     check                                                  ok if `NewOnDemand` accepts the options of `open` (only Go)
+    wrap                                                   ok; wraps the default transport, as tracing does (only Go)
     next COUNT                                             new IDs, drawn by 4 threads
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
     each NAMESPACES                                        a new ID of each, from one client for all namespaces
@@ -168,13 +169,13 @@ for line in sys.stdin:
     try:
         if command == "open":
             servers, key, namespace, *times = arguments
-            servers = urllib.parse.unquote(servers)
+            servers = [urllib.parse.unquote(server) for server in servers.split(",")]
             key = urllib.parse.unquote(key)
             reserve, timeout, patience = (None if time == "None" else float(time) for time in times)
             options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
             options["on_demand"] = on_demand
-            ids = stint_ids.Ids(servers.split(","), key, namespace, **options)
-            client = stint_ids.Client(servers.split(","), key, **options)
+            ids = stint_ids.Ids(servers, key, namespace, **options)
+            client = stint_ids.Client(servers, key, **options)
             authority, on_demand = None, False
         elif command == "create":
             names = ["orders"] if arguments[0] == "Ids" else []
@@ -236,5 +237,5 @@ for line in sys.stdin:
     except RuntimeError:
         answer = ["closed"]
     except (TypeError, ValueError) as error:
-        answer = ["invalid", error]
+        answer, last_error = ["invalid", error], error
     print(*answer, flush=True)

@@ -13,10 +13,10 @@ sys.dont_write_bytecode = True
 from bursts import Bursts, JavaFutures, PythonBursts
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
-from keys import PythonKeys
+from keys import GoKeys, Keys, ProxyForHttps, PythonKeys
 from kinds import Kinds
 from names import Names
-from options import DynamicOptions, EmptyAddresses, GoOptions, Options, PythonOptions
+from options import DynamicOptions, EmptyAddresses, GoOptions, JavaOptions, Options, PythonOptions
 from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
 from tenants import Tenants
@@ -26,7 +26,7 @@ from witnesses import PythonWitnesses, Witnesses
 DEADLINE = 30
 
 
-class Rules(Bursts, Kinds, Options, Tenants, Connections, Names, Reserves, Witnesses):
+class Rules(Bursts, Keys, Kinds, Options, Tenants, Connections, Names, Reserves, Witnesses):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -396,12 +396,13 @@ class Python(
         self.assertEqual((len(drawn), len(set(drawn))), (32, 32))
 
 
-class JavaScript(JavaScriptConnections, Rules, DynamicOptions, OwnPool, SharingThreads, unittest.TestCase):
+class JavaScript(JavaScriptConnections, Rules, DynamicOptions, OwnPool, ProxyForHttps, SharingThreads, unittest.TestCase):
     pass
 
 
 class Java(
-    JavaFutures, Rules, EmptyAddresses, JavaReserves, JavaExhaustion, Serializing, SharingThreads, unittest.TestCase
+    JavaFutures, Rules, EmptyAddresses, JavaOptions, JavaReserves, JavaExhaustion, Serializing, SharingThreads,
+    unittest.TestCase,
 ):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
@@ -412,7 +413,7 @@ class Java(
             self.ask("locale en_US")
 
 
-class Go(GoOptions, Rules, EmptyAddresses, OwnPool, unittest.TestCase):
+class Go(GoKeys, GoOptions, Rules, EmptyAddresses, OwnPool, unittest.TestCase):
     pass
 
 

@@ -224,7 +224,10 @@ pub(crate) fn urls(servers: &[String]) -> Result<Vec<String>, Error> {
 }
 
 fn url(server: &str) -> Option<String> {
-    let uri: Uri = server.trim_ascii().parse().ok().filter(|_| !server.contains(['@', '?', '#']))?;
+    if server.contains(['@', '?', '#', ',']) || server.matches("://").count() > 1 {
+        return None;
+    }
+    let uri: Uri = server.trim_ascii().parse().ok()?;
     let scheme = uri.scheme_str().filter(|scheme| ["http", "https"].contains(scheme))?;
     // With a port that isn't a number up to 65535, ureq would use the default one.
     let authority = uri.authority().filter(|all| all.port().is_some() || all.as_str() == all.host())?;
