@@ -56,6 +56,8 @@ const (
 	slots = 16
 	// Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
 	reservedSlots = 4
+	// The longest pause after a failure, unless the server asks for more.
+	longestPause = time.Second
 	// How long a connection is reused. Some proxies close theirs after 5 seconds.
 	maxIdle = 4 * time.Second
 	// With 120 characters each, they fit into a header of 4 KiB.
@@ -398,7 +400,7 @@ func (c *Client) ids(namespace string) *IDs {
 	return ids.(*IDs)
 }
 
-// Close drops the reserved IDs and ends all waiting calls.
+// Close drops the reserved IDs, ends all waiting calls and requests, and closes the connections.
 func (c *Client) Close() {
 	c.template.Close()
 	c.byName.Range(func(_, ids any) bool {
@@ -505,7 +507,7 @@ func (ids *IDs) Status() (status Status) {
 	return status
 }
 
-// Close drops the reserved IDs and ends all waiting calls.
+// Close drops the reserved IDs, ends all waiting calls and requests, and closes the connections.
 func (ids *IDs) Close() {
 	ids.cancel()
 	for _, each := range ids.cluster.servers {
@@ -582,10 +584,14 @@ func (ids *IDs) request(count, needed int) {
 	}
 	held := slot{cluster: ids.cluster, hasRanges: ids.hasRanges}
 	defer held.release()
+	isOutage := false // All servers have failed, and the pauses are long.
 	for held.wait(ids.closing, ids.routes) {
 		began := time.Now()
-		calls, asked, isWanted := ids.demand(count)
-		if !isWanted { // All calls have given up.
+		calls, asked, hasCalls := ids.demand(count)
+		// Without this, each tenant that was called during an outage would keep a goroutine. A namespace that has had
+		// ranges goes on, so that its reserve is full again after the outage.
+		mayRest := isOutage && !ids.hasRanges
+		if !hasCalls && (ids.isOnDemand || mayRest) {
 			ids.finish(count, nil, nil, nil)
 			return
 		}
@@ -631,19 +637,19 @@ func (ids *IDs) request(count, needed int) {
 			retryAfter = pause/2 + rand.N(pause/2)
 		}
 		next.due = time.Now().Add(retryAfter)
-		if pause < time.Second {
-			pause *= 2
-		}
+		pause = min(2*pause, longestPause)
+		isUntried := func(each *route) bool { return each.failure == nil }
+		isOutage = !slices.ContainsFunc(ids.routes, isUntried) && max(pause, retryAfter) >= longestPause
 	}
 }
 
 // demand returns how many of count IDs to request. If they can't be reserved, it also returns the call for each.
-func (ids *IDs) demand(count int) (calls []*call, asked int, isWanted bool) {
-	if !ids.isOnDemand {
-		return nil, count, true
-	}
+func (ids *IDs) demand(count int) (calls []*call, asked int, hasCalls bool) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
+	if !ids.isOnDemand {
+		return nil, count, ids.calls.Len() > 0
+	}
 	now := time.Now()
 	for place := ids.calls.Front(); place != nil && len(calls) < count; place = place.Next() {
 		if waiting := place.Value.(*call); waiting.sendBy.IsZero() || now.Before(waiting.sendBy) {
@@ -811,7 +817,7 @@ type slot struct {
 	uses      int  // the attempts since it was acquired; 0 if it isn't held
 }
 
-// wait waits until a server is due and the slot is held. It returns false if the client is closed.
+// wait waits until a server is due, but at most a second, and for the slot. It returns false if the client is closed.
 func (s *slot) wait(closing context.Context, routes []*route) bool {
 	due := routes[0].due
 	for _, other := range routes {
@@ -823,7 +829,7 @@ func (s *slot) wait(closing context.Context, routes []*route) bool {
 		s.release()
 		select {
 		case <-closing.Done():
-		case <-time.After(time.Until(due)):
+		case <-time.After(min(time.Until(due), longestPause)):
 		}
 	}
 	if s.uses > len(routes) { // A slot lasts for one round of the servers, so that a failover doesn't queue again.

@@ -20,7 +20,7 @@ export class Unavailable extends Error {
 export class Ids<Big extends boolean = false> {
     /**
      * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
-     * @param {string} key the API key
+     * @param {string | undefined} key the API key
      * @param {string} namespace
      * @param {object} [options] All times are in milliseconds.
      * @param {number} [options.reserve] how long the reserved IDs should last at the current rate
@@ -30,7 +30,7 @@ export class Ids<Big extends boolean = false> {
      * @param {string} [options.caFile] a PEM file with the certificate authorities to trust, instead of the usual ones
      * @param {boolean} [options.onDemand] whether each call waits for a request, as it does for ordered IDs
      */
-    constructor(servers: string | readonly string[], key: string, namespace: string, options?: {
+    constructor(servers: string | readonly string[], key: string | undefined, namespace: string, options?: {
         reserve?: number | undefined;
         timeout?: number | undefined;
         patience?: number | undefined;
@@ -41,16 +41,22 @@ export class Ids<Big extends boolean = false> {
     /**
      * Returns an ID that nobody else gets. Throws `Refused` or `Unavailable`.
      *
+     * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
      * @returns {Promise<Big extends true ? bigint : number>}
      */
-    next(): Promise<Big extends true ? bigint : number>;
+    next(options?: {
+        signal?: AbortSignal;
+    }): Promise<Big extends true ? bigint : number>;
     /**
      * Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case.
      *
      * @param {string} prefix
+     * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
      * @returns {Promise<string>}
      */
-    text(prefix: string): Promise<string>;
+    text(prefix: string, options?: {
+        signal?: AbortSignal;
+    }): Promise<string>;
     /**
      * Says how many IDs are left, and has each server's last error since IDs last arrived. It sends no request.
      *
@@ -60,7 +66,7 @@ export class Ids<Big extends boolean = false> {
         left: number;
         failure: string | undefined;
     };
-    /** Drops the reserved IDs and ends all waiting calls. */
+    /** Drops the reserved IDs, ends all waiting calls and requests, and closes the connections. */
     close(): void;
 }
 /**
@@ -71,11 +77,11 @@ export class Ids<Big extends boolean = false> {
 export class Client<Big extends boolean = false> {
     /**
      * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
-     * @param {string} key the API key
+     * @param {string | undefined} key the API key
      * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string,
      *   onDemand?: boolean }} [options]
      */
-    constructor(servers: string | readonly string[], key: string, options?: {
+    constructor(servers: string | readonly string[], key: string | undefined, options?: {
         reserve?: number;
         timeout?: number;
         patience?: number;
@@ -87,17 +93,23 @@ export class Client<Big extends boolean = false> {
      * Returns an ID of this namespace that nobody else gets. Throws `Refused` or `Unavailable`.
      *
      * @param {string} namespace
+     * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
      * @returns {Promise<Big extends true ? bigint : number>}
      */
-    next(namespace: string): Promise<Big extends true ? bigint : number>;
+    next(namespace: string, options?: {
+        signal?: AbortSignal;
+    }): Promise<Big extends true ? bigint : number>;
     /**
      * Like `text` of `Ids`, for this namespace.
      *
      * @param {string} namespace
      * @param {string} prefix
+     * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
      * @returns {Promise<string>}
      */
-    text(namespace: string, prefix: string): Promise<string>;
+    text(namespace: string, prefix: string, options?: {
+        signal?: AbortSignal;
+    }): Promise<string>;
     /**
      * Like `status` of `Ids`, for this namespace.
      *
@@ -108,6 +120,6 @@ export class Client<Big extends boolean = false> {
         left: number;
         failure: string | undefined;
     };
-    /** Drops the reserved IDs and ends all waiting calls. */
+    /** Drops the reserved IDs, ends all waiting calls and requests, and closes the connections. */
     close(): void;
 }

@@ -232,6 +232,7 @@ export class Ids {
   #isRefilling = false;
   #isWanted = false; // whether a call has found few IDs left, since the refill's last failure
   #resume; // continues a refill that waits for the next call
+  #failRequest; // ends the request in progress
   #isClosed = false;
   #refusal;
   #refusedUntil = 0;
@@ -313,11 +314,12 @@ export class Ids {
     return { left: this.#isClosed ? 0 : this.#left, failure: failure || undefined };
   }
 
-  /** Drops the reserved IDs and ends all waiting calls. */
+  /** Drops the reserved IDs, ends all waiting calls and requests, and closes the connections. */
   close() {
     this.#isClosed = true;
     this.#ranges = [];
     for (const server of this.#cluster.servers) server.disconnect();
+    this.#failRequest?.(new Error('the client is closed'));
     this.#pause.wake?.();
     this.#wakeCalls();
   }
@@ -457,6 +459,7 @@ export class Ids {
         this.#failures.set(server, `${server.url} answered ${status} ${problem[1]}: ${problem[2]}`);
         retryAfter = answer.retryAfter;
       } catch (error) {
+        if (this.#isClosed) continue;
         // Whatever it is, another server may work.
         this.#failures.set(server, `${server.url} failed: ${this.#withoutKey(describe(error))}`);
       } finally {
@@ -597,6 +600,7 @@ export class Ids {
       reject(error);
       request.destroy();
     };
+    this.#failRequest = fail;
     const timer = setTimeout(() => fail(new Error('timed out')), this.#options.timeout);
     request.on('error', fail);
     request.on('response', (answer) => readText(answer).then((text) => resolve({ answer, text }), fail));
@@ -605,6 +609,7 @@ export class Ids {
       return await promise;
     } finally {
       clearTimeout(timer);
+      this.#failRequest = undefined;
     }
   }
 
@@ -684,7 +689,7 @@ export class Client {
     return this.#byName.get(namespace);
   }
 
-  /** Drops the reserved IDs and ends all waiting calls. */
+  /** Drops the reserved IDs, ends all waiting calls and requests, and closes the connections. */
   close() {
     this.#isClosed = true;
     for (const ids of this.#byName.values()) ids.close();

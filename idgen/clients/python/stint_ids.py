@@ -53,6 +53,7 @@ _SLOTS = 16
 # Of these, for namespaces that have received ranges. A node may have their IDs while all other requests hang.
 _RESERVED_SLOTS = 4
 _PAUSE_AFTER_CRASH = 0.1  # seconds; without it, a lasting lack of memory would start threads in a loop
+_LONGEST_PAUSE = 1  # seconds between two requests to a server that fails, unless it asks for more
 _MAX_IDLE = 4  # seconds for which a connection is reused; some proxies close theirs after 5
 _MAX_IDLE_CONNECTIONS = 64  # of all clients in a process together
 _MAX_LOOKUP_AGE = 60  # seconds for which the addresses of a slow name wait for the next request
@@ -61,9 +62,13 @@ _LONGEST_RESERVE = 365 * 86_400  # seconds; an endless one couldn't be multiplie
 _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _SERVER = re.compile(r"https?://(?!/|.*://)[^\s,@?#]+", re.IGNORECASE)  # one address, without a password or a query
+# A subinterpreter may forbid daemon threads, and then waits for all threads before it ends. Python 3.11 can't forbid them.
+_DAEMONS: bool = getattr(_thread, "daemon_threads_allowed", lambda: True)()
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
+
+_SocketUser = Callable[[socket.socket], None]
 
 
 class Refused(Exception):
@@ -217,7 +222,7 @@ class Ids:
         return self._reserved().status()
 
     def close(self) -> None:
-        """Drops the reserved IDs and ends all waiting calls."""
+        """Drops the reserved IDs, ends all waiting calls and requests, and closes the connections."""
         self._is_closed = True
         self._reserved().clear()
         _disconnect(self._reserved().cluster.servers)
@@ -267,7 +272,7 @@ class Client:
         return self._by_name.get(namespace, self._template).status()
 
     def close(self) -> None:
-        """Drops the reserved IDs and ends all waiting calls."""
+        """Drops the reserved IDs, ends all waiting calls and requests, and closes the connections."""
         self._template.close()
         for ids in self._by_name.copy().values():
             ids.close()
@@ -338,7 +343,7 @@ class _Lookup:
         self.error: Exception | None = None
         self.expires = math.inf
         self.done = threading.Event()
-        threading.Thread(target=self.run, args=(host, port), name="stint-ids-lookup", daemon=True).start()
+        threading.Thread(target=self.run, args=(host, port), name="stint-ids-lookup", daemon=_DAEMONS).start()
 
     def run(self, host: str, port: int) -> None:
         try:
@@ -464,27 +469,35 @@ class _Cluster:
                 kept = [token for token in self.witness.tokens if token not in (*answer.sent, *answer.tokens)]
                 self.witness.tokens = (*kept, *dict.fromkeys(answer.tokens))[-_MAX_TOKENS:]
 
-    def connect(self, server: _Server) -> tuple[http.client.HTTPConnection, float]:
-        """Returns an open connection, and the deadline of the request, which has begun before the lookup."""
+    def connect(self, server: _Server, use: _SocketUser) -> tuple[http.client.HTTPConnection, float]:
+        """Returns an open connection, and the deadline of the request, which has begun before the lookup.
+
+        `use` gets each socket before anything waits for it.
+        """
         context = None
         if server.url.scheme == "https":
             with self.lock:  # Loading the system's authorities takes about 0.1 s, so it happens once.
                 context = self.context = self.context or _trusting(self.authorities)
         deadline = time.monotonic() + self.timeout
         if connection := server.take_connection():
+            use(connection.sock)
             connection.sock.settimeout(self.timeout)
             return connection, deadline
         if context:
             connection = http.client.HTTPSConnection(server.url.netloc, context=context)
         else:
             connection = http.client.HTTPConnection(server.url.netloc)
-        opened = _connect_to_any(self.look_up(server, connection.host, connection.port, deadline), deadline)
+        opened = _connect_to_any(self.look_up(server, connection.host, connection.port, deadline), deadline, use)
         try:
             opened.settimeout(_time_until(deadline))
-            connection.sock = context.wrap_socket(opened, server_hostname=connection.host) if context else opened
+            if context:
+                opened = context.wrap_socket(opened, server_hostname=connection.host, do_handshake_on_connect=False)
+                use(opened)
+                opened.do_handshake()
         except BaseException:
             opened.close()
             raise
+        connection.sock = opened
         _sockets.add(connection.sock)
         return connection, deadline
 
@@ -546,8 +559,10 @@ class _Reserved:
         self.refused_until = 0.0
         if not (ids._key.isascii() and ids._key.isprintable()):
             self.refusal, self.refused_until = (401, "unauthorized", _INVALID_KEY), math.inf
-        self.failures: dict[_Server, str] = {}  # the last one of each server, since IDs last arrived
+        # The last one of each server since IDs last arrived. `None` stands for the client itself.
+        self.failures: dict[_Server | None, str] = {}
         self.due = dict.fromkeys(self.cluster.servers, 0.0)  # when this namespace may ask each again
+        self.socket_in_use: socket.socket | None = None  # of the request in progress
         self.slot_uses = 0  # the attempts with the current slot; 0 without a slot
 
     def next(self) -> int | None:
@@ -648,6 +663,8 @@ class _Reserved:
 
     def clear(self) -> None:
         self.closed.set()
+        if in_use := self.socket_in_use:
+            self.cluster.interrupt(in_use)
         try:
             with self.lock:
                 self.ready.clear()
@@ -680,11 +697,16 @@ class _Reserved:
         if self.may_earn and self.left > max(self.size // 2, self.spare) and not self.calls:  # The rate has fallen.
             return
         count = int(min(max(enough, 100), self.max_count, self.size * 10))
-        # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
-        with contextlib.suppress(RuntimeError):
-            thread = threading.Thread(target=self.run, args=(count,), name="stint-ids", daemon=True)
+        thread = threading.Thread(target=self.run, args=(count,), name="stint-ids", daemon=_DAEMONS)
+        try:
             _thread.start_new_thread(self.start, (thread,))
             self.refiller = thread
+        except RuntimeError as error:
+            self.note_failed_start(error)
+
+    def note_failed_start(self, error: Exception) -> None:
+        """The reserved IDs are still issued, and the next call tries again."""
+        self.failures[None] = f"the thread for requests can't start: {error!r}"
 
     def earn(self, now: float) -> int:
         """Adds the used IDs to the rates. Returns how many IDs this process may hold, if that is more than usual."""
@@ -698,10 +720,11 @@ class _Reserved:
         """Runs where no signal arrives, because an interrupted `Thread.start` can keep a lock that all threads need."""
         try:
             thread.start()
-        except (RuntimeError, MemoryError):
+        except (RuntimeError, MemoryError) as error:
             with self.lock:
                 if self.refiller is thread:
                     self.refiller = None
+                self.note_failed_start(error)
 
     def run(self, count: int) -> None:
         with self.lock:
@@ -734,12 +757,14 @@ class _Reserved:
         needed = 1 if self.refusal else math.ceil(_REFUSALS / len(refusals))  # Confirming a refusal takes fewer.
         # Failures of earlier refills count only while their pause lasts.
         self.due = {server: due if due > time.monotonic() else 0 for server, due in self.due.items()}
+        untried, is_outage = set(self.due), False  # An outage: all servers have failed, and the pauses are long.
         while self.wait_for_slot():
+            if is_outage and self.may_rest():
+                break
             began = time.monotonic()
             calls = self.oldest_calls(count, lambda call: time.monotonic() < call.send_by) if self.is_on_demand else []
             asked = len(calls) if self.is_on_demand else count
-            # An interrupted call may have stayed in `calls`, so its deadline decides whether it has given up.
-            if asked == 0 and not self.oldest_calls(1, lambda call: time.monotonic() < call.deadline):
+            if asked == 0 and not self.has_calls():
                 break
             if asked == 0:  # All calls are about to give up, but new ones may come.
                 self.due = {server: max(due, began + 0.02) for server, due in self.due.items()}
@@ -767,6 +792,8 @@ class _Reserved:
                 is_refusal = 300 <= status < 500 and status not in (408, 425, 429)
                 failure = "answered {} {}: {}".format(*problem)
             except Exception as error:  # noqa: BLE001 (Whatever it is, another server may work.)
+                if self.ids._is_closed:
+                    break
                 failure = self.without_key(f"failed: {error!r}")
             finally:
                 self.cluster.record(server, self.has_ranges, began, is_answered=status != 0, has_ids=bool(ranges))
@@ -781,15 +808,30 @@ class _Reserved:
                 break
             if not is_refusal or refusals[server] > needed:
                 self.due[server] += max(retry_after, pause * random.uniform(0.5, 1))
-                pause = min(pause * 2, 1)
+                pause = min(pause * 2, _LONGEST_PAUSE)
+            untried.discard(server)
+            is_outage = not untried and max(pause, retry_after) >= _LONGEST_PAUSE
         if ranges:
             self.cluster.renew_tokens(answer)
         self.release_slot()
         self.finish(ranges, calls, refusal, count)
 
+    def has_calls(self) -> bool:
+        """An interrupted call may have stayed in `calls`, so its deadline decides whether it has given up."""
+        return bool(self.oldest_calls(1, lambda call: time.monotonic() < call.deadline))
+
+    def may_rest(self) -> bool:
+        """Whether the refill may end during an outage. Otherwise, each tenant that was called would keep a thread.
+
+        A namespace that has had ranges goes on, so that its reserve is full again after the outage. Without patience,
+        no call ever waits, so only a refill that goes on can succeed.
+        """
+        is_needed = self.has_ranges or self.ids._patience == 0
+        return not (is_needed and _DAEMONS) and not self.has_calls()
+
     def wait_for_slot(self) -> bool:
-        """Waits until a server is due and this namespace has a slot. Returns False if the refill must end."""
-        pause = max(min(self.due.values()) - time.monotonic(), 0)
+        """Waits until a server is due, but at most a second, and for a slot. Returns False if the refill must end."""
+        pause = min(max(min(self.due.values()) - time.monotonic(), 0), _LONGEST_PAUSE)
         # A slot lasts for one round of the servers, so that a failover doesn't queue again.
         if pause or self.slot_uses > len(self.due):
             self.release_slot()
@@ -861,11 +903,17 @@ class _Reserved:
     def without_key(self, text: str) -> str:
         return text.replace(self.ids._key, "***") if self.ids._key else text
 
+    def use_socket(self, opened: socket.socket) -> None:
+        """Lets `close` end the request that uses this socket."""
+        self.socket_in_use = opened
+        if self.closed.is_set():
+            raise ConnectionError("the client is closed")
+
     def post(self, server: _Server, count: int, tokens: tuple[str, ...]) -> _Answer:
-        connection, deadline = self.cluster.connect(server)
+        connection, deadline = self.cluster.connect(server, self.use_socket)
         # The timeout of a connection applies to each read, so a slow answer could take forever.
         timer = threading.Timer(deadline - time.monotonic(), self.cluster.interrupt, [connection.sock])
-        timer.daemon = True
+        timer.daemon = _DAEMONS
         timer.start()
         try:
             if self.cluster.is_inherited():
@@ -884,6 +932,7 @@ class _Reserved:
             raise
         finally:
             timer.cancel()
+            self.socket_in_use = None
         timer.join()  # It must not end the next request on this connection.
         if connection.sock and not self.is_misdirected(fields):
             server.keep_connection(connection)
@@ -1019,7 +1068,7 @@ def _time_until(deadline: float) -> float:
     return seconds
 
 
-def _connect_to_any(addresses: Sequence[tuple[Any, ...]], deadline: float) -> socket.socket:
+def _connect_to_any(addresses: Sequence[tuple[Any, ...]], deadline: float, use: _SocketUser) -> socket.socket:
     """Each address gets an equal share of the time that is left, so that a live one after dead ones is reached."""
     failure = OSError("the name has no addresses")
     for place, (family, kind, protocol, _, address) in enumerate(addresses):
@@ -1027,6 +1076,7 @@ def _connect_to_any(addresses: Sequence[tuple[Any, ...]], deadline: float) -> so
         try:
             with contextlib.ExitStack() as on_failure:
                 opened = on_failure.enter_context(socket.socket(family, kind, protocol))
+                use(opened)
                 opened.settimeout(share)
                 opened.connect(address)
                 opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

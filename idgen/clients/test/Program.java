@@ -86,6 +86,7 @@ public class Program {
           Ids.Status status = line.length > 1 ? client.status(line[1]) : ids.status();
           yield status.left() + (status.failure() == null ? "" : " " + status.failure().replaceAll("\\s+", " "));
         }
+        case "tasks" -> String.valueOf(ManagementFactory.getThreadMXBean().getThreadCount());
         case "why" -> why();
         case "pickle" -> pickle();
         case "break" -> breakHttpClients();

@@ -67,7 +67,7 @@ class Lookups(unittest.TestCase):
 
     def test_later_requests_wait_for_the_running_lookup(self) -> None:
         self.ports = self.hang
-        ids = self.client(NAME, timeout=0.2, patience=0.7)
+        ids = self.client(NAME, timeout=0.2, patience=0)
         self.assertRaises(Unavailable, ids.next)
         self.wait_for(lambda: "the lookup of ids.invalid timed out" in (ids.status().failure or ""))
         self.assertEqual(self.lookups, 1)

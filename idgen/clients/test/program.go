@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -126,6 +127,8 @@ func run(line []string) (string, error) {
 			return client.Text(ctx, line[2], line[1])
 		}
 		return ids.Text(ctx, line[1])
+	case "tasks":
+		return fmt.Sprint(runtime.NumGoroutine()), nil
 	case "why":
 		asJSON, err := json.Marshal([]any{lastError, ids, client, config, &config})
 		text := fmt.Sprintf("%v %#v %+v %#v %+v %#v %s", lastError, lastError, ids, ids, config, config, asJSON)

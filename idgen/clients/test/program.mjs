@@ -1,5 +1,6 @@
 // The test program of the JavaScript client. See program.py.
 import { randomUUID } from 'node:crypto';
+import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { inspect } from 'node:util';
 import { Client, Ids, Refused, Unavailable } from '../javascript/stint-ids.mjs';
@@ -100,6 +101,7 @@ const commands = {
     const hasRunOtherWork = new Promise((resolve) => setTimeout(resolve, 0, false));
     return Promise.race([ids.next().then(ended, ended), hasRunOtherWork]);
   },
+  tasks: () => `${readdirSync('/proc/self/task').length}`,
   why() {
     const logged = [lastError, ids, client];
     return `${inspect(logged, { showHidden: true, depth: 5 })} ${JSON.stringify(logged)}`.replace(/\s+/g, ' ');

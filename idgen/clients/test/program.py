@@ -24,6 +24,7 @@ It reads commands from stdin and answers each with a line:
     status [NAMESPACE]                                     the IDs that are left, and the last failure if there is one
     text PREFIX [NAMESPACE]                                a new ID as text; with NAMESPACE, from the client for all
     close                                                  ok
+    tasks                                                  the number of threads, or in Go, of goroutines
     why                                                    the last error and the client, as a log would show them
     pickle                                                 `same` if the last error survives serializing (Python, Java)
     pins                                                   whether a waiting call holds its thread (not Python, Go)
@@ -222,6 +223,8 @@ for line in sys.stdin:
         elif command == "load":
             with open(urllib.parse.unquote(arguments[0]), "rb") as file:
                 ids, client = pickle.load(file)
+        elif command == "tasks":
+            answer = [threading.active_count()]
         elif command == "why":
             trace = traceback.format_exception(type(last_error), last_error, None)
             answer = f"{''.join(trace)} {last_error!r} {vars(last_error)} {ids!r} {client!r}".split()

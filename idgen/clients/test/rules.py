@@ -20,13 +20,14 @@ from options import DynamicOptions, EmptyAddresses, GoOptions, JavaOptions, Opti
 from reserves import JavaReserves, Reserves
 from servers import KEY, Server, balancer, problem
 from tenants import Tenants
+from threads import BackgroundRefills, PythonThreads, Threads
 from witnesses import PythonWitnesses, Witnesses
 
 # How many seconds a step may take before its test fails. On a busy machine, reading 8 MiB takes several.
 DEADLINE = 30
 
 
-class Rules(Bursts, Keys, Kinds, Options, Tenants, Connections, Names, Reserves, Witnesses):
+class Rules(Bursts, Keys, Kinds, Options, Tenants, Connections, Names, Reserves, Threads, Witnesses):
     """The rules for one language, which the name of the class says."""
 
     @classmethod
@@ -379,8 +380,8 @@ class SharingThreads:
 
 
 class Python(
-    Rules, OwnPool, PythonBursts, PythonConnections, PythonKeys, PythonOptions, PythonWitnesses, DyingRefills,
-    Serializing, unittest.TestCase,
+    Rules, OwnPool, PythonBursts, PythonConnections, PythonKeys, PythonOptions, PythonThreads, PythonWitnesses,
+    BackgroundRefills, DyingRefills, Serializing, unittest.TestCase,
 ):
     def test_after_a_fork_no_id_is_issued_twice(self):
         self.open()
@@ -402,7 +403,7 @@ class JavaScript(JavaScriptConnections, Rules, DynamicOptions, OwnPool, ProxyFor
 
 class Java(
     JavaFutures, Rules, EmptyAddresses, JavaOptions, JavaReserves, JavaExhaustion, Serializing, SharingThreads,
-    unittest.TestCase,
+    BackgroundRefills, unittest.TestCase,
 ):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
@@ -413,11 +414,11 @@ class Java(
             self.ask("locale en_US")
 
 
-class Go(GoKeys, GoOptions, Rules, EmptyAddresses, OwnPool, unittest.TestCase):
-    pass
+class Go(GoKeys, GoOptions, Rules, EmptyAddresses, OwnPool, BackgroundRefills, unittest.TestCase):
+    test_without_patience_the_first_refill_outlasts_an_outage = None  # A call whose context has ended does nothing.
 
 
-class Rust(Rules, OwnPool, SharingThreads, unittest.TestCase):
+class Rust(Rules, OwnPool, BackgroundRefills, SharingThreads, unittest.TestCase):
     test_negative_times_are_refused = None  # A `Duration` can't be negative.
 
     def test_a_private_authority_is_trusted_instead_of_those_of_the_system(self):

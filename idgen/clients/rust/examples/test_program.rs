@@ -82,6 +82,7 @@ impl Program {
                 let poll = pin!(ids()?.text_async("ord")).poll(&mut Context::from_waker(Waker::noop()));
                 return Ok(poll.is_ready().to_string());
             }
+            ["tasks"] => return Ok(std::fs::read_dir("/proc/self/task").expect("this is Linux").count().to_string()),
             ["why"] => {
                 let error = self.last_error.as_ref().expect("there was an error");
                 return Ok(format!("{error} {error:?} {:?} {:?}", self.ids, self.client).replace('\n', " "));

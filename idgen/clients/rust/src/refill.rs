@@ -75,8 +75,15 @@ impl Refill {
         let mut servers = vec![Server::default(); self.due.len()];
         let mut pause = FIRST_PAUSE;
         let mut slot = None;
+        // Whether all servers have failed, and the pauses are long.
+        let mut is_outage = false;
         loop {
             slot = Some(wait_for_slot(cluster, shared, &self.due, self.has_ranges, slot)?);
+            // Without this, each tenant that was called during an outage would keep a thread. A namespace that has had
+            // ranges goes on, so that its reserve is full again after the outage.
+            if is_outage && !self.has_ranges && shared.may_rest() {
+                return Some(Ok(Vec::new()));
+            }
             let began = Instant::now();
             let calls = (self.form == Form::String).then(|| shared.oldest_calls(*count));
             let asked = calls.as_ref().map_or(*count, |calls| calls.len() as u64);
@@ -114,6 +121,11 @@ impl Refill {
             };
             cluster.disconnect(index);
             self.due[index] = Some(servers[index].note(target.url, &failure, needed, &mut pause));
+            let is_long = match failure {
+                Failure::Temporary { retry_after, .. } => pause.max(retry_after) >= LONGEST_PAUSE,
+                Failure::Refused(_) | Failure::NoAnswer(_) => pause >= LONGEST_PAUSE,
+            };
+            is_outage = is_long && servers.iter().all(|server| server.failure.is_some());
             shared.report(servers.iter().filter_map(|server| server.failure.clone()).collect());
             if let Failure::Refused(problem) = failure
                 && servers.iter().all(|server| server.refusals >= needed)
@@ -124,7 +136,7 @@ impl Refill {
     }
 }
 
-/// Waits until a server is due and the namespace has a slot. Returns nothing if the client is closed.
+/// Waits until a server is due, but at most a second, and for a slot. Returns nothing if the client is closed.
 fn wait_for_slot<'a>(
     cluster: &'a Cluster,
     shared: &Shared,
@@ -135,7 +147,7 @@ fn wait_for_slot<'a>(
     let first = *due.iter().min()?;
     // A slot lasts for one round of the servers, so that a failover doesn't queue again.
     let held = held.filter(|slot| first <= Some(Instant::now()) && slot.uses <= due.len());
-    shared.pause(first)?;
+    shared.pause(first.min(Some(Instant::now() + LONGEST_PAUSE)))?;
     let mut slot = held.unwrap_or_else(|| cluster.slots.acquire(has_ranges));
     slot.uses += 1;
     shared.pause(None).map(|()| slot)

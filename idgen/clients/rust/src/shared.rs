@@ -139,6 +139,7 @@ impl Shared {
             && let Some(count) = state.stock.order(false)
         {
             if let Err(error) = self.spawn("stint-ids", move |shared| shared.fill(count)) {
+                state.failures = vec![error.to_string()];
                 return Some(id.ok_or(error));
             }
             (state.order, state.refusal) = (Some(count), None);
@@ -198,6 +199,12 @@ impl Shared {
 
     pub(crate) fn has_calls(&self) -> bool {
         !self.lock().calls.is_empty()
+    }
+
+    /// Whether no call needs the refill. Without patience, no call ever waits, so only a refill that goes on can
+    /// succeed.
+    pub(crate) fn may_rest(&self) -> bool {
+        !self.patience.is_zero() && !self.has_calls()
     }
 
     /// Leaves out calls in the last tenth of their patience. Their numbers would probably arrive too late, and be lost.
