@@ -23,6 +23,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net"
@@ -35,6 +36,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"weak"
 )
 
 const version = "0.1.24"
@@ -62,6 +64,8 @@ const (
 	maxIdle = 4 * time.Second
 	// With 120 characters each, they fit into a header of 4 KiB.
 	maxTokens = 32
+	// So many sets of tokens are kept, even if no client uses them.
+	maxRecent = 64
 )
 
 var validToken = regexp.MustCompile(`^[A-Za-z0-9_-]{1,120}$`)
@@ -204,16 +208,28 @@ type IDs struct {
 	failure      error // of all servers, since IDs last arrived
 }
 
-// cluster is what all namespaces of a client share: the servers, the slots for requests, and the witness tokens.
+// cluster is what all namespaces of a client share: the servers, and the slots for requests.
 type cluster struct {
 	invalid         error             // what is wrong with the Config, if anything
 	slots           chan struct{}     // has an element for each slot in use
 	unreservedSlots chan struct{}     // a namespace without ranges first needs one of these
 	transport       http.RoundTripper // nil means http.DefaultTransport
-	mutex           sync.Mutex        // guards the tokens and the fields of the servers
+	mutex           sync.Mutex        // guards the fields of the servers
 	servers         []*server         // in random order
-	tokens          []string          // the oldest first; replaced and never changed, because requests share it
+	witness         *witness
 }
+
+// witness has the tokens by which Stint notices a rollback. All clients with the same servers share one. It outlives
+// them, because a rollback may be proven only by a client that is gone, or by that of another namespace.
+type witness struct {
+	tokens []string // the oldest first; replaced and never changed, because requests share it
+}
+
+var (
+	witnessMutex     sync.Mutex // guards the following, and all tokens
+	witnessByServers = map[string]weak.Pointer[witness]{}
+	recentWitnesses  []*witness // These are kept although no client may use them. The oldest comes first.
+)
 
 // server is what all namespaces of a client know about a server.
 type server struct {
@@ -275,6 +291,7 @@ func New(config Config) *IDs {
 		endpoint := strings.TrimRight(strings.TrimSpace(config.Servers[i]), "/") + "/api/v1/ids"
 		shared.servers = append(shared.servers, &server{url: endpoint, requests: map[bool]int{}})
 	}
+	shared.witness = witnessOf(shared.servers)
 	return newIDs(config, shared)
 }
 
@@ -605,7 +622,7 @@ func (ids *IDs) request(count, needed int) {
 		if next == nil {
 			continue
 		}
-		ranges, retryAfter, err := ids.post(next.server, asked, ids.cluster.currentTokens())
+		ranges, retryAfter, err := ids.post(next.server, asked, ids.cluster.witness.current())
 		ids.cluster.record(next.server, ids.hasRanges, began, err)
 		refused, isRefused := err.(*RefusedError)
 		isConflict := isRefused && refused.Status == http.StatusConflict
@@ -776,7 +793,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 			return nil, 0, fmt.Errorf("%s: %s", to.url, misdirected)
 		}
 		if ranges := read(answer); len(ranges) > 0 {
-			ids.cluster.renewTokens(tokens, tokensOf(response.Header))
+			ids.cluster.witness.renew(tokens, tokensOf(response.Header))
 			return ranges, 0, nil
 		}
 	}
@@ -895,30 +912,51 @@ func (c *cluster) record(asked *server, hasRanges bool, began time.Time, err err
 	}
 }
 
-func (c *cluster) currentTokens() []string {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	return c.tokens
+func witnessOf(servers []*server) *witness {
+	var urls []string
+	for _, each := range servers {
+		urls = append(urls, strings.ToLower(each.url))
+	}
+	slices.Sort(urls)
+	name := strings.Join(slices.Compact(urls), ",")
+	witnessMutex.Lock()
+	defer witnessMutex.Unlock()
+	found := witnessByServers[name].Value()
+	if found == nil {
+		maps.DeleteFunc(witnessByServers, func(_ string, each weak.Pointer[witness]) bool { return each.Value() == nil })
+		found = &witness{}
+		witnessByServers[name] = weak.Make(found)
+	}
+	found.keep()
+	return found
 }
 
-// renewTokens keeps the tokens by which Stint notices a rollback. An answer replaces only those that its server has
-// seen.
-func (c *cluster) renewTokens(sent, received []string) {
+// keep makes this the newest of recentWitnesses. The caller holds witnessMutex.
+func (w *witness) keep() {
+	recentWitnesses = slices.DeleteFunc(recentWitnesses, func(each *witness) bool { return each == w })
+	if len(recentWitnesses) == maxRecent {
+		recentWitnesses = slices.Delete(recentWitnesses, 0, 1)
+	}
+	recentWitnesses = append(recentWitnesses, w)
+}
+
+func (w *witness) current() []string {
+	witnessMutex.Lock()
+	defer witnessMutex.Unlock()
+	return w.tokens
+}
+
+// renew takes the tokens of an answer, which replaces only those that its server has seen.
+func (w *witness) renew(sent, received []string) {
 	if len(received) == 0 {
 		return
 	}
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	var all []string
-	for _, token := range c.tokens {
-		if !slices.Contains(sent, token) && !slices.Contains(received, token) {
-			all = append(all, token)
-		}
-	}
-	if all = append(all, received...); len(all) > maxTokens {
-		all = all[len(all)-maxTokens:]
-	}
-	c.tokens = all
+	witnessMutex.Lock()
+	defer witnessMutex.Unlock()
+	isReplaced := func(token string) bool { return slices.Contains(sent, token) || slices.Contains(received, token) }
+	all := append(slices.DeleteFunc(slices.Clone(w.tokens), isReplaced), received...)
+	w.tokens = all[max(len(all)-maxTokens, 0):]
+	w.keep()
 }
 
 // tokensOf returns each valid token of an answer once.

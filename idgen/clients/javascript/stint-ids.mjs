@@ -38,6 +38,7 @@ const TIMES = ['reserve', 'timeout', 'patience'];
 const SWITCHES = ['bigint', 'onDemand'];
 const OPTIONS = [...TIMES, ...SWITCHES, 'caFile'];
 const MAX_TOKENS = 32; // With 120 characters each, they fit into a header of 4 KiB.
+const MAX_RECENT = 64; // sets of tokens that a process keeps, even if no client uses them
 const TOKEN = /^[ \t]*([A-Za-z0-9_-]{1,120})[ \t]*$/;
 const SERVER = /^https?:\/\/(?!\/|.*:\/\/)[^\s,@?#]+$/i; // one address, without a password or a query
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
@@ -75,19 +76,12 @@ class Server {
   unanswered = 0;
 
   /**
-   * @param {string} url
-   * @param {import('node:tls').SecureContext} [secureContext] has the authorities of `caFile`
+   * @param {URL} url
+   * @param {import('node:http').Agent} agent
    */
-  constructor(url, secureContext) {
-    this.url = new URL(`${url.trim().replace(/\/+$/, '')}/api/v1/ids`);
-    const options = { keepAlive: true, timeout: MAX_IDLE };
-    if (this.url.protocol === 'https:') {
-      this.protocol = https;
-      this.agent = new https.Agent({ ...options, secureContext, proxyEnv: https.globalAgent.options?.proxyEnv });
-    } else {
-      this.protocol = http;
-      this.agent = new http.Agent({ ...options, proxyEnv: {} }); // A proxy could read the key.
-    }
+  constructor(url, agent) {
+    this.url = url;
+    this.agent = agent;
   }
 
   /** A server that has half of the slots may have just frozen, so the other half goes elsewhere. */
@@ -141,31 +135,88 @@ class Slots {
   }
 }
 
-/** What all namespaces of a client share: the servers, the slots for requests, and the witness tokens. */
+/**
+ * What all clients of a process with the same servers share: the tokens by which Stint notices a rollback, and the
+ * connections. It outlives them, because a rollback may be proven only by a client that is gone, or by that of another
+ * namespace.
+ */
+class Deployment {
+  /** @type {Map<string, WeakRef<Deployment>>} by their servers */
+  static #all = new Map();
+  /** @type {Set<Deployment>} These are kept although no client may use them. The oldest comes first. */
+  static #recent = new Set();
+
+  /** @type {string[]} the oldest first; replaced and never changed, because requests remember what they sent */
+  tokens = [];
+  /** @type {Map<string, import('node:http').Agent>} by URL */
+  #agents = new Map();
+
+  /** @param {URL[]} urls */
+  static of(urls) {
+    const name = [...new Set(urls.map((url) => url.href.toLowerCase()))].sort().join();
+    let deployment = Deployment.#all.get(name)?.deref();
+    if (!deployment) {
+      for (const [other, reference] of Deployment.#all) if (!reference.deref()) Deployment.#all.delete(other);
+      deployment = new Deployment();
+      Deployment.#all.set(name, new WeakRef(deployment));
+    }
+    deployment.#keep();
+    return deployment;
+  }
+
+  #keep() {
+    const recent = Deployment.#recent;
+    recent.delete(this);
+    recent.add(this);
+    if (recent.size > MAX_RECENT) recent.delete(recent.values().next().value);
+  }
+
+  /**
+   * If each client had its own agent, a service that creates one for each request would pile up idle connections.
+   *
+   * @param {URL} url
+   */
+  agent(url) {
+    if (!this.#agents.has(url.href)) this.#agents.set(url.href, createAgent(url));
+    return this.#agents.get(url.href);
+  }
+
+  /**
+   * An answer replaces only the tokens that its server has seen.
+   *
+   * @param {string[]} sent the tokens of the request
+   * @param {string} header all lines of the answer's `Stint-Witness`
+   */
+  renewTokens(sent, header) {
+    const received = new Set(header.split(',').flatMap((value) => TOKEN.exec(value)?.[1] ?? []));
+    if (received.size === 0) return;
+    const kept = this.tokens.filter((token) => !sent.includes(token) && !received.has(token));
+    this.tokens = [...kept, ...received].slice(-MAX_TOKENS);
+    this.#keep();
+  }
+}
+
+/** What all namespaces of a client share: the servers, and the slots for requests. */
 class Cluster {
   /** @type {Server[]} in random order */
   servers = [];
   slots = new Slots(SLOTS);
   unreservedSlots = new Slots(SLOTS - RESERVED_SLOTS); // A namespace without ranges first needs one of these.
-  /** @type {string[]} the oldest first; replaced and never changed, because requests remember what they sent */
-  tokens = [];
 
   /**
-   * @param {string | readonly string[]} urls
+   * @param {string | readonly string[]} addresses
    * @param {string} [caFile]
    */
-  constructor(urls, caFile) {
+  constructor(addresses, caFile) {
     const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
-    for (const [place, url] of [urls].flat().entries()) {
-      if (typeof url !== 'string' || !SERVER.test(url.trim()) || !URL.canParse(url)) {
-        // The error doesn't quote the URL, which may contain a password.
-        throw new TypeError(
-          `server number ${place + 1} must be a URL such as http://node-1:8080, without a user, a password or a query`,
-        );
-      }
-      this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, context));
+    const urls = [addresses].flat().map(serverUrl);
+    if (urls.length === 0) throw new TypeError('there must be at least one server');
+    this.deployment = Deployment.of(urls);
+    for (const url of urls) {
+      // A connection that one authority has vouched for must not go to a client that trusts another.
+      const agent = context ? createAgent(url, context) : this.deployment.agent(url);
+      this.servers.splice(Math.floor(Math.random() * (this.servers.length + 1)), 0, new Server(url, agent));
     }
-    if (this.servers.length === 0) throw new TypeError('there must be at least one server');
   }
 
   /**
@@ -188,19 +239,6 @@ class Cluster {
     if (due.get(best) > now) return undefined;
     best.requests[hasRanges] += 1;
     return best;
-  }
-
-  /**
-   * Stint notices a rollback by these tokens. An answer replaces only those that its server has seen.
-   *
-   * @param {string[]} sent the tokens of the request
-   * @param {string} header all lines of the answer's `Stint-Witness`
-   */
-  renewTokens(sent, header) {
-    const received = new Set(header.split(',').flatMap((value) => TOKEN.exec(value)?.[1] ?? []));
-    if (received.size === 0) return;
-    const kept = this.tokens.filter((token) => !sent.includes(token) && !received.has(token));
-    this.tokens = [...kept, ...received].slice(-MAX_TOKENS);
   }
 }
 
@@ -434,12 +472,12 @@ export class Ids {
       let status;
       let refusal;
       try {
-        const answer = await this.#post(server, asked, this.#cluster.tokens);
+        const answer = await this.#post(server, asked, this.#cluster.deployment.tokens);
         status = answer.status;
         const body = status === 200 && !this.#isMisdirected(answer.body) ? answer.body : {};
         ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
-          this.#cluster.renewTokens(answer.sent, answer.witness);
+          this.#cluster.deployment.renewTokens(answer.sent, answer.witness);
           this.#failures.clear();
           for (const [place, call] of calls.entries()) this.#serve(call, ranges[place].next);
           return this.#finish(this.#isOnDemand ? [] : ranges, undefined, count);
@@ -592,8 +630,9 @@ export class Ids {
     const headers = { ...this.#headers, 'X-Request-Id': randomUUID() };
     if (tokens.length > 0) headers['Stint-Witness'] = tokens.join(',');
     const body = JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' });
+    const protocol = server.url.protocol === 'https:' ? https : http;
     // `request` is looked up now, because mocks replace it.
-    const request = server.protocol.request(server.url, { method: 'POST', headers, agent: server.agent });
+    const request = protocol.request(server.url, { method: 'POST', headers, agent: server.agent });
     const { promise, resolve, reject } = Promise.withResolvers();
     // Destroying the request isn't enough while it waits for a proxy's answer to CONNECT.
     const fail = (error) => {
@@ -711,6 +750,24 @@ function checkOptions(options) {
     if (name === 'caFile' && typeof value === 'number') throw new TypeError('caFile must be the name of a file');
   }
   if (options.timeout === 0) throw new TypeError('timeout is 0, so no request could succeed');
+}
+
+/** Returns the URL from which a server issues IDs. `place` is its index among the servers. */
+function serverUrl(address, place) {
+  if (typeof address !== 'string' || !SERVER.test(address.trim()) || !URL.canParse(address)) {
+    // The error doesn't quote the address, which may contain a password.
+    throw new TypeError(
+      `server number ${place + 1} must be a URL such as http://node-1:8080, without a user, a password or a query`,
+    );
+  }
+  return new URL(`${address.trim().replace(/\/+$/, '')}/api/v1/ids`);
+}
+
+/** `secureContext` has the authorities of `caFile`. */
+function createAgent(url, secureContext) {
+  const options = { keepAlive: true, timeout: MAX_IDLE };
+  if (url.protocol === 'http:') return new http.Agent({ ...options, proxyEnv: {} }); // A proxy could read the key.
+  return new https.Agent({ ...options, secureContext, proxyEnv: https.globalAgent.options?.proxyEnv });
 }
 
 /** Returns the certificates in a PEM file. Node.js itself would ignore invalid ones. */

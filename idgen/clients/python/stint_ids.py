@@ -13,7 +13,6 @@ import _thread
 import asyncio
 import collections
 import contextlib
-import copy
 import http.client
 import ipaddress
 import itertools
@@ -60,6 +59,7 @@ _MAX_LOOKUP_AGE = 60  # seconds for which the addresses of a slow name wait for 
 _LONGEST_WAIT = 24 * 86_400  # seconds; sockets take at most 2**31 milliseconds
 _LONGEST_RESERVE = 365 * 86_400  # seconds; an endless one couldn't be multiplied by a rate of 0
 _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
+_MAX_UNUSED_WITNESSES = 64  # sets of tokens that a process keeps although no client uses them
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _SERVER = re.compile(r"https?://(?!/|.*://)[^\s,@?#]+", re.IGNORECASE)  # one address, without a password or a query
 # A subinterpreter may forbid daemon threads, and then waits for all threads before it ends. Python 3.11 can't forbid them.
@@ -111,10 +111,67 @@ class _NotCopied(dict[Any, Any]):
         return self.__class__, ()
 
 
+class _Witness:
+    """The tokens by which Stint notices a rollback. All clients of a process with the same servers share one set.
+
+    It outlives them, because a rollback may be proven only by a client that is gone, or by that of another namespace.
+    There is no lock, because a fork could copy it while it is held. Instead, each step is one operation of a dict.
+    """
+
+    def __init__(self) -> None:
+        self.tokens: dict[str, int] = {}  # each with a number that is higher for a newer token
+        self.users: weakref.WeakSet[Ids] = weakref.WeakSet()
+        self.last_use = next(_ticks)
+
+    @staticmethod
+    def join(user: Ids) -> _Witness:
+        """Returns the set for a client's servers, and drops the oldest sets that no client uses."""
+        servers = frozenset(url.geturl().rstrip("/").lower() for url in user._servers)
+        witness = _witnesses.setdefault(servers, _Witness())
+        witness.users.add(user)
+        witness.last_use = next(_ticks)
+        unused = sorted((each.last_use, name) for name, each in _witnesses.copy().items() if not each.users)
+        for _, name in unused[:-_MAX_UNUSED_WITNESSES]:
+            _witnesses.pop(name, None)
+        return witness
+
+    def current(self) -> tuple[str, ...]:
+        return tuple(self.oldest_first()[-_MAX_TOKENS:])
+
+    def oldest_first(self) -> list[str]:
+        tokens = self.tokens.copy()
+        return sorted(tokens, key=tokens.__getitem__)
+
+    def renew(self, answer: _Answer) -> None:
+        """An answer replaces only the tokens that its server has seen. The new ones are added before those go."""
+        if not answer.tokens:
+            return
+        self.last_use = next(_ticks)
+        for token in dict.fromkeys(answer.tokens):
+            self.tokens[token] = next(_ticks)
+        for token in set(answer.sent).difference(answer.tokens):
+            self.tokens.pop(token, None)
+        self.drop_oldest()
+
+    def add_as_oldest(self, tokens: Sequence[str]) -> None:
+        for token in reversed(tokens):
+            self.tokens.setdefault(token, -next(_ticks))
+        self.drop_oldest()
+
+    def drop_oldest(self) -> None:
+        for token in self.oldest_first()[:-_MAX_TOKENS]:
+            self.tokens.pop(token, None)
+
+
+_witnesses: dict[frozenset[str], _Witness] = {}  # by their servers
+_ticks = itertools.count(1)
+
+
 class Ids:
     """Issues the IDs of one namespace. Share one object between all threads and event loops.
 
-    A copy made by `pickle` or `deepcopy` has the same settings, API key and witness tokens, and reserves its own IDs.
+    A copy made by `pickle` or `deepcopy` has the same settings and API key, and reserves its own IDs. Its witness
+    tokens join those of the process that loads it.
     """
 
     def __init__(
@@ -161,13 +218,17 @@ class Ids:
         self._is_closed = False
         # By process. The namespaces of a `Client` share this.
         self._clusters: dict[tuple[int, int], _Cluster] = _NotCopied()
-        # They share this too, but a fork and a copy keep it. The tuple is only replaced, so reading needs no lock.
-        self._witness = types.SimpleNamespace(tokens=())
+        self._witness = _Witness.join(self)
         self._use(namespace)
 
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_witness": types.SimpleNamespace(tokens=self._witness.current())}
+
     def __setstate__(self, state: dict[str, Any]) -> None:
-        self._witness = types.SimpleNamespace(tokens=())  # An older release's pickle has none.
         vars(self).update(state)
+        self._witness = _Witness.join(self)
+        if "_witness" in state:  # An older release's pickle has no tokens.
+            self._witness.add_as_oldest(state["_witness"].tokens)
 
     def _use(self, namespace: str) -> None:
         self._namespace = namespace
@@ -279,7 +340,8 @@ class Client:
 
     def _ids(self, namespace: str) -> Ids:
         if namespace not in self._by_name:  # No lock, because a fork could copy it while it is held.
-            ids = copy.copy(self._template)
+            ids = object.__new__(Ids)
+            vars(ids).update(vars(self._template))
             ids._use(namespace)
             self._by_name.setdefault(namespace, ids)
         return self._template if self._template._is_closed else self._by_name[namespace]
@@ -426,7 +488,6 @@ class _Cluster:
         random.shuffle(self.servers)
         self.timeout = _LONGEST_WAIT if ids._timeout is None else min(ids._timeout, _LONGEST_WAIT)
         self.authorities = ids._authorities
-        self.witness = ids._witness
         self.lock = threading.Lock()
         self.slots = _Slots(_SLOTS)
         self.unreserved_slots = _Slots(_SLOTS - _RESERVED_SLOTS)  # A namespace without ranges first needs one of these.
@@ -461,13 +522,6 @@ class _Cluster:
                 server.unanswered = max(server.unanswered, began)
             if has_ids:
                 server.issued = max(server.issued, began)
-
-    def renew_tokens(self, answer: _Answer) -> None:
-        """Stint notices a rollback by these tokens. An answer replaces only those that its server has seen."""
-        if answer.tokens:
-            with self.lock:
-                kept = [token for token in self.witness.tokens if token not in (*answer.sent, *answer.tokens)]
-                self.witness.tokens = (*kept, *dict.fromkeys(answer.tokens))[-_MAX_TOKENS:]
 
     def connect(self, server: _Server, use: _SocketUser) -> tuple[http.client.HTTPConnection, float]:
         """Returns an open connection, and the deadline of the request, which has begun before the lookup.
@@ -773,7 +827,7 @@ class _Reserved:
                 continue
             status, retry_after, is_refusal = 0, 0, False
             try:
-                answer = self.post(server, asked, self.cluster.witness.tokens)
+                answer = self.post(server, asked, self.ids._witness.current())
                 status, retry_after = answer.status, answer.retry_after
                 if status == 200 and not self.is_misdirected(answer.fields):
                     expires = time.monotonic() + self.ids._max_age
@@ -812,7 +866,7 @@ class _Reserved:
             untried.discard(server)
             is_outage = not untried and max(pause, retry_after) >= _LONGEST_PAUSE
         if ranges:
-            self.cluster.renew_tokens(answer)
+            self.ids._witness.renew(answer)
         self.release_slot()
         self.finish(ranges, calls, refusal, count)
 

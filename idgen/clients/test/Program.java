@@ -32,6 +32,7 @@ public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
   private static final List<CompletableFuture<String>> STARTED = new ArrayList<>();
   private static final List<CompletableFuture<Long>> FUTURES = new ArrayList<>();
+  private static final List<Object> HELD = new ArrayList<>();
   private static final ExecutorService MANY = Executors.newCachedThreadPool();
   private static final AtomicLong COUNTER = new AtomicLong();
   private static String namespace;
@@ -87,6 +88,14 @@ public class Program {
           yield status.left() + (status.failure() == null ? "" : " " + status.failure().replaceAll("\\s+", " "));
         }
         case "tasks" -> String.valueOf(ManagementFactory.getThreadMXBean().getThreadCount());
+        case "hold" -> {
+          HELD.addAll(List.of(ids, client));
+          yield "ok";
+        }
+        case "collect" -> {
+          System.gc();
+          yield "ok";
+        }
         case "why" -> why();
         case "pickle" -> pickle();
         case "break" -> breakHttpClients();

@@ -31,6 +31,7 @@ var (
 	authority string
 	onDemand  bool
 	started   []chan string
+	held      []any
 )
 
 func main() {
@@ -129,6 +130,10 @@ func run(line []string) (string, error) {
 		return ids.Text(ctx, line[1])
 	case "tasks":
 		return fmt.Sprint(runtime.NumGoroutine()), nil
+	case "hold":
+		held = append(held, ids, client)
+	case "collect":
+		runtime.GC()
 	case "why":
 		asJSON, err := json.Marshal([]any{lastError, ids, client, config, &config})
 		text := fmt.Sprintf("%v %#v %+v %#v %+v %#v %s", lastError, lastError, ids, ids, config, config, asJSON)

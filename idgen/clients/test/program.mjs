@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
+import { setImmediate } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { Client, Ids, Refused, Unavailable } from '../javascript/stint-ids.mjs';
 
@@ -12,6 +13,7 @@ let lastError;
 let caFile;
 let onDemand;
 const started = [];
+const held = [];
 const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
@@ -102,6 +104,15 @@ const commands = {
     return Promise.race([ids.next().then(ended, ended), hasRunOtherWork]);
   },
   tasks: () => `${readdirSync('/proc/self/task').length}`,
+  hold() {
+    held.push(ids, client);
+    return 'ok';
+  },
+  async collect() {
+    await setImmediate(); // A `WeakRef` keeps its object until the current task has ended.
+    gc();
+    return 'ok';
+  },
   why() {
     const logged = [lastError, ids, client];
     return `${inspect(logged, { showHidden: true, depth: 5 })} ${JSON.stringify(logged)}`.replace(/\s+/g, ' ');

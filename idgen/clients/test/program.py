@@ -23,6 +23,9 @@ It reads commands from stdin and answers each with a line:
                                                            the threads (only Java)
     status [NAMESPACE]                                     the IDs that are left, and the last failure if there is one
     text PREFIX [NAMESPACE]                                a new ID as text; with NAMESPACE, from the client for all
+    hold                                                   ok; keeps the clients, also after the next `open`
+    collect                                                ok, after a garbage collection
+    own NAMESPACE                                          a new ID, from an `Ids` object for that namespace (only Python)
     close                                                  ok
     tasks                                                  the number of threads, or in Go, of goroutines
     why                                                    the last error and the client, as a log would show them
@@ -32,6 +35,7 @@ It reads commands from stdin and answers each with a line:
     break                                                  how many threads of HTTP clients it has ended (only Java)
     locale NAME                                            ok (only Java)
     copies COUNT                                           new IDs from each of some copies of both clients (only Python)
+    dump FILE                                              ok; pickles both clients (only Python)
     load FILE                                              ok; replaces both clients by a pickled pair (only Python)
     fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
                                                            child's answer to `next` (Rust)
@@ -46,6 +50,7 @@ import asyncio
 import concurrent.futures
 import copy
 import functools
+import gc
 import itertools
 import json
 import os
@@ -161,6 +166,7 @@ def fail_next_refill(namespace):
 
 
 last_error, authority, on_demand, started = None, None, False, []
+held, by_namespace = [], {}
 counter = itertools.count()
 background = concurrent.futures.ThreadPoolExecutor(1_000)
 threads = concurrent.futures.ThreadPoolExecutor(4)
@@ -220,6 +226,17 @@ for line in sys.stdin:
             answer = fork(int(arguments[0]))
         elif command == "copies":
             answer = draw_from_copies(int(arguments[0]))
+        elif command == "hold":
+            held.append((ids, client))
+        elif command == "collect":
+            gc.collect()
+        elif command == "own":
+            if arguments[0] not in by_namespace:
+                by_namespace[arguments[0]] = stint_ids.Ids(servers, key, arguments[0], **options)
+            answer = [by_namespace[arguments[0]].next()]
+        elif command == "dump":
+            with open(urllib.parse.unquote(arguments[0]), "wb") as file:
+                pickle.dump((ids, client), file)
         elif command == "load":
             with open(urllib.parse.unquote(arguments[0]), "rb") as file:
                 ids, client = pickle.load(file)

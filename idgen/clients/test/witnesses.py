@@ -8,6 +8,8 @@ import sys
 import tempfile
 import threading
 import time
+import types
+import unittest.mock
 import urllib.parse
 from collections.abc import Callable
 from typing import Any
@@ -74,12 +76,39 @@ class Witnesses:
         self.assertEqual(self.ask("runs 3"), "1-3")
         self.assertEqual(server.sent[:3], [[], ["t-1"], ["t-2"]])
 
-    def test_all_namespaces_of_a_client_share_its_tokens_and_another_client_has_its_own(self) -> None:
+    def test_all_namespaces_and_all_clients_with_the_same_servers_share_their_tokens(self) -> None:
         server = Witnessed()
         self.open_on_demand(server)
         self.each("a,b,a")
         self.ask("runs 1")
+        self.assertEqual(server.sent, [[], ["t-1"], ["t-2"], ["t-3"]])
+
+    def test_tokens_outlive_their_client_whatever_the_order_and_spelling_of_the_servers(self) -> None:
+        server, down = Witnessed(), "http://127.0.0.1:1"
+        for urls in [(server.url, down), (down, server.url + "/"), (server.url.upper(), down, down)]:
+            self.open_on_demand(*(types.SimpleNamespace(url=url) for url in urls))
+            self.each("a")
+            self.ask("close")
+        self.open_on_demand(server)
+        self.each("a")
         self.assertEqual(server.sent, [[], ["t-1"], ["t-2"], []])
+
+    def test_the_tokens_of_old_servers_are_dropped_but_not_while_a_client_uses_them(self) -> None:
+        used, unused = Witnessed(), Witnessed()
+        with self.another_program():
+            for server in (unused, used):
+                self.open_on_demand(server)
+                self.each("a")
+                self.ask("hold" if server is used else "close")
+            for number in range(100):
+                self.open(types.SimpleNamespace(url=f"http://127.0.0.1:1/{number}"))
+                self.ask("close")
+                if number % 20 == 19:
+                    self.ask("collect")
+            for server in (unused, used):
+                self.open_on_demand(server)
+                self.each("a")
+        self.assertEqual((unused.sent, used.sent), ([[], []], [[], ["t-1"]]))
 
     def test_tokens_work_with_a_private_authority(self) -> None:
         node = Witnessed()
@@ -194,14 +223,20 @@ class PythonWitnesses:
         self.ask("fork 1")
         self.assertEqual(server.sent, [[], ["t-1"], ["t-1"]])
 
-    def test_a_copy_and_a_pickle_keep_the_tokens_and_then_have_their_own(self) -> None:
+    def test_the_tokens_of_a_pickle_join_those_of_its_process_as_the_oldest(self) -> None:
         server = Witnessed()
+        own, pickled = [f"own-{number:02}" for number in range(31)], ["pickled-1", "pickled-2"]
+        server.lines = {"own": own, "pickled": pickled}
+        file = urllib.parse.quote(self.enterContext(tempfile.NamedTemporaryFile()).name)
+        with self.another_program():
+            self.open_on_demand(server)
+            self.each("pickled")
+            self.assertEqual(self.ask(f"dump {file}"), "ok")
         self.open_on_demand(server)
-        self.ask("runs 1")
+        self.each("own")
+        self.assertEqual(self.ask(f"load {file}"), "ok")
         self.each("a")
-        self.ask("copies 1")
-        self.each("a")
-        self.assertEqual(server.sent[2:], [["t-1"], ["t-2"], ["t-1"], ["t-2"], ["t-2"]])
+        self.assertEqual(server.sent[-1], [*own, "pickled-2"])
 
     def test_a_pickle_of_a_release_without_tokens_loads(self) -> None:
         sys.path.insert(0, str(CLIENTS / "python"))
@@ -210,12 +245,11 @@ class PythonWitnesses:
 
         server = Witnessed()
         ids, client = Ids(server.url, KEY, "orders", on_demand=True), Client(server.url, KEY, on_demand=True)
-        for older in (ids, client._template):
-            vars(older).pop("_witness", None)
-        with tempfile.NamedTemporaryFile() as file:
+        older = lambda ids: {name: value for name, value in vars(ids).items() if name != "_witness"}
+        with tempfile.NamedTemporaryFile() as file, unittest.mock.patch.object(Ids, "__getstate__", older):
             pickle.dump((ids, client), file)
             file.flush()
             self.assertEqual(self.ask(f"load {urllib.parse.quote(file.name)}"), "ok")
         self.ask("runs 2")
         self.each("a,b")
-        self.assertEqual(server.sent, [[], ["t-1"], [], ["t-3"]])
+        self.assertEqual(server.sent, [[], ["t-1"], ["t-2"], ["t-3"]])

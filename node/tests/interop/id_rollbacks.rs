@@ -60,3 +60,24 @@ async fn every_client_reveals_a_rollback_of_three_members_and_of_one_process() {
     let cases = LANGUAGES.into_iter().flat_map(|language| machines.map(|(count, clocks)| (language, count, clocks)));
     in_parallel(2, cases, |(language, count, with_clocks)| reveals_a_rollback(language, count, with_clocks)).await;
 }
+
+#[tokio::test]
+async fn a_new_client_reveals_a_rollback_with_the_token_of_a_closed_one() {
+    for language in LANGUAGES {
+        let mut machines = Machines::start(1).await;
+        let server = machines.trio.http[0].clone();
+        let open = |namespace| format!("open http://{server} {KEY} {namespace} 0 5 20");
+        machines.take_snapshots().await;
+        let mut redis = RespClient::signed_in(&machines.trio.resp[0], KEY).await.unwrap();
+        let lost = redis.number("INCRBY ordered 1000000").await.unwrap();
+        let mut program = TestClient::start(language).await;
+        assert_eq!(program.ask(&open("plain")).await, "ok");
+        next(&mut program, "plain").await;
+        assert_eq!(program.ask("close").await, "ok");
+        machines.roll_back(false).await;
+
+        assert_eq!(program.ask(&open("ordered")).await, "ok");
+        assert!(next(&mut program, "ordered").await > lost, "{language}");
+        machines.only_alarm(language).await;
+    }
+}

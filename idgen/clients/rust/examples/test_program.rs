@@ -20,6 +20,7 @@ struct Program {
     authority: Option<Vec<u8>>,
     on_demand: bool,
     started: Vec<JoinHandle<String>>,
+    held: Vec<Ids>,
     last_error: Option<Error>,
 }
 
@@ -83,6 +84,8 @@ impl Program {
                 return Ok(poll.is_ready().to_string());
             }
             ["tasks"] => return Ok(std::fs::read_dir("/proc/self/task").expect("this is Linux").count().to_string()),
+            ["hold"] => self.held.push(ids()?.clone()),
+            ["collect"] => {}
             ["why"] => {
                 let error = self.last_error.as_ref().expect("there was an error");
                 return Ok(format!("{error} {error:?} {:?} {:?}", self.ids, self.client).replace('\n', " "));

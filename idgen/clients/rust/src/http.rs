@@ -1,6 +1,7 @@
 //! One request for IDs. Its time and the size of its answer are limited. The API key goes only to the given server, and
 //! is masked in everything that comes back.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -65,7 +66,7 @@ pub(crate) struct Target<'a> {
 pub(crate) struct Http {
     agent: Agent,
     key: String,
-    tokens: Tokens,
+    tokens: Arc<Tokens>,
 }
 
 impl Drop for Http {
@@ -83,7 +84,7 @@ struct Issued {
 }
 
 impl Http {
-    pub(crate) fn new(key: String, timeout: Duration, tls: TlsConfig) -> Result<Self, Error> {
+    pub(crate) fn new(key: String, timeout: Duration, tls: TlsConfig, tokens: Arc<Tokens>) -> Result<Self, Error> {
         if timeout.is_zero() {
             return Err(Error::Setup("the timeout is 0, so no request could succeed".to_owned()));
         }
@@ -99,7 +100,7 @@ impl Http {
             .max_idle_age(MAX_IDLE)
             // ureq would send even plain HTTP, with the key, through a proxy that is meant for the internet.
             .proxy(None);
-        Ok(Self { agent: config.build().new_agent(), key, tokens: Tokens::default() })
+        Ok(Self { agent: config.build().new_agent(), key, tokens })
     }
 
     /// Refuses a key that can't be sent in a header.

@@ -34,6 +34,7 @@ use crate::cluster::Cluster;
 pub use crate::error::{Error, Problem};
 use crate::http::{Form, Http};
 use crate::shared::Shared;
+use crate::tokens::Tokens;
 
 /// The upper limit for configured durations, so that adding them to the clock can't overflow.
 const YEAR: Duration = Duration::from_hours(365 * 24);
@@ -238,7 +239,8 @@ impl Builder {
     pub fn build_client(self) -> Result<Client, Error> {
         let servers = http::urls(&self.servers)?;
         let tls = http::tls(&servers, &self.authorities)?;
-        let cluster = Cluster::new(servers, Http::new(self.key, self.timeout, tls)?);
+        let http = Http::new(self.key, self.timeout, tls, Tokens::of(&servers))?;
+        let cluster = Cluster::new(servers, http);
         let form = if self.on_demand { Form::String } else { Form::Ranges };
         Client::with(cluster, self.reserve, self.patience, form)
     }

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 
 use self::http::{HttpCaller, Key};
 use self::leases::LeaseHolder;
-use self::python::PythonClient;
+use self::python::{PythonClient, Usage};
 use self::redis::RedisCaller;
 use super::catalog::SENTINEL;
 use super::history::{Answer, Call, Event, History, Proof};
@@ -28,7 +28,7 @@ pub(super) const ADMIN_KEY: &str = crate::load::KEY;
 /// The witness whose API key the operator rotates.
 pub(super) const WITNESS_WITH_SERVICE_KEY: &str = "witness-with-service-key";
 /// The callers that send tokens with each request for IDs.
-pub(super) const WITNESSES: [&str; 3] = ["witness", "client-on-demand", WITNESS_WITH_SERVICE_KEY];
+pub(super) const WITNESSES: [&str; 4] = ["witness", "client-on-demand", "objects-on-demand", WITNESS_WITH_SERVICE_KEY];
 
 /// How long a caller waits for an answer. A process may be paused for longer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
@@ -161,9 +161,9 @@ impl Callers {
     /// Starts all callers. A task ends only with an error.
     pub(super) fn start(&self, random: &mut Rng) -> JoinSet<anyhow::Result<()>> {
         let urls: Vec<_> = self.servers.iter().map(|server| server.url.clone()).collect();
-        let [witness, client_on_demand, witness_with_service_key] = WITNESSES;
+        let [witness, client_on_demand, objects_on_demand, witness_with_service_key] = WITNESSES;
         // Each with the least admission that lets it call.
-        let callers: [(&str, Admitted, Box<dyn Caller>); 9] = [
+        let callers: [(&str, Admitted, Box<dyn Caller>); 10] = [
             ("http-1", Admitted::NoWitness, Box::new(HttpCaller::without_tokens())),
             ("http-2", Admitted::NoWitness, Box::new(HttpCaller::without_tokens())),
             ("redis", Admitted::NoWitness, Box::new(RedisCaller)),
@@ -171,8 +171,9 @@ impl Callers {
             ("leases-2", Admitted::NoWitness, Box::new(LeaseHolder::default())),
             (witness_with_service_key, Admitted::OneWitness, Box::new(HttpCaller::with_tokens(Key::Service))),
             (witness, Admitted::Everybody, Box::new(HttpCaller::with_tokens(Key::Admin))),
-            (client_on_demand, Admitted::Everybody, Box::new(PythonClient::new(&urls, true))),
-            ("client", Admitted::Everybody, Box::new(PythonClient::new(&urls, false))),
+            (client_on_demand, Admitted::Everybody, Box::new(PythonClient::new(&urls, Usage::OnDemand))),
+            (objects_on_demand, Admitted::Everybody, Box::new(PythonClient::new(&urls, Usage::ObjectsOnDemand))),
+            ("client", Admitted::Everybody, Box::new(PythonClient::new(&urls, Usage::Reserving))),
         ];
         let mut tasks = JoinSet::new();
         for (name, needs, caller) in callers {

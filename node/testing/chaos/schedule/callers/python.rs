@@ -16,10 +16,21 @@ const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients");
 /// The client's options `reserve`, `timeout` and `patience`, in seconds.
 const TIMES: &str = "2 2 0.5";
 
+/// How a service uses the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Usage {
+    /// One `Client` for all namespaces, which reserves IDs.
+    Reserving,
+    /// One `Client` that requests each ID.
+    OnDemand,
+    /// One `Ids` object for each namespace, which requests each ID. It depends on the tokens of the other objects.
+    ObjectsOnDemand,
+}
+
 #[derive(Debug)]
 pub(super) struct PythonClient {
     servers: String,
-    is_on_demand: bool,
+    usage: Usage,
     program: Option<Program>,
 }
 
@@ -32,8 +43,8 @@ struct Program {
 }
 
 impl PythonClient {
-    pub(super) fn new(urls: &[String], is_on_demand: bool) -> Self {
-        Self { servers: urls.join(","), is_on_demand, program: None }
+    pub(super) fn new(urls: &[String], usage: Usage) -> Self {
+        Self { servers: urls.join(","), usage, program: None }
     }
 
     async fn start(&self, restarts: u32) -> anyhow::Result<Program> {
@@ -42,7 +53,7 @@ impl PythonClient {
         let mut child = python.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
         let lines = BufReader::new(child.stdout.take().context("its output is a pipe")?).lines();
         let mut program = Program { child, lines, restarts };
-        if self.is_on_demand {
+        if self.usage != Usage::Reserving {
             program.ask("demand").await?;
         }
         let opened = program.ask(&format!("open {} {ADMIN_KEY} unused {TIMES}", self.servers)).await?;
@@ -71,13 +82,14 @@ impl Caller for PythonClient {
             Some(program) if program.restarts == restarts => program,
             _ => self.start(restarts).await?,
         };
-        let line = self.program.insert(program).ask(&format!("each {}", request.target.name)).await?;
+        let command = if self.usage == Usage::ObjectsOnDemand { "own" } else { "each" };
+        let line = self.program.insert(program).ask(&format!("{command} {}", request.target.name)).await?;
         let answer = match line.parse() {
             Ok(id) => Answer::Ids(vec![id]),
             Err(_) if line.starts_with("refused") => Answer::Refused(line),
             Err(_) => Answer::Failed(line),
         };
-        let may_reserve = !self.is_on_demand && !request.target.is_ordered;
+        let may_reserve = self.usage == Usage::Reserving && !request.target.is_ordered;
         Ok(request.outcome(if may_reserve { Proof::FromReserve } else { Proof::Sent }, answer))
     }
 }
