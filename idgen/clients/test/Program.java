@@ -22,6 +22,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -77,6 +78,8 @@ public class Program {
         case "burst" -> burst(Integer.parseInt(line[1]));
         case "sleeps" -> String.valueOf(sleeps(Integer.parseInt(line[1])));
         case "async" -> startAsync(line[1].split(","), line.length > 2);
+        case "chain" -> chain(Integer.parseInt(line[1]));
+        case "pinned" -> pinned(Integer.parseInt(line[1]));
         case "cancel" -> String.valueOf(FUTURES.remove(0).cancel(false));
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "repeat" -> repeat(line[1].equals("id"), Integer.parseInt(line[2]));
@@ -144,6 +147,26 @@ public class Program {
       STARTED.add(text.exceptionally(error -> error.getCause().getClass().getSimpleName()));
     }
     return "ok";
+  }
+
+  /** The callback of each future waits for the next future. */
+  private static String chain(int count) {
+    var calls = Stream.generate(ids::nextAsync).limit(count).toList();
+    var sums = new ArrayList<CompletableFuture<Long>>();
+    for (int i = 0; i < count - 1; i++) {
+      var following = calls.get(i + 1);
+      sums.add(calls.get(i).thenApply(id -> id + following.join()).orTimeout(20, TimeUnit.SECONDS));
+    }
+    return String.join(" ", sums.stream().map(sum -> sum.handle(Program::shown).join()).toList());
+  }
+
+  /** In Java 21, a virtual thread keeps its carrier while it is in `computeIfAbsent`. */
+  private static String pinned(int count) {
+    try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
+      Supplier<Long> call = () -> new ConcurrentHashMap<String, Long>().computeIfAbsent("", name -> ids.next());
+      var calls = Stream.generate(() -> CompletableFuture.supplyAsync(call, threads)).limit(count).toList();
+      return String.join(" ", calls.stream().map(each -> each.handle(Program::shown).join()).toList());
+    }
   }
 
   private static String burst(int count) {

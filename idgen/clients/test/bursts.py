@@ -126,6 +126,14 @@ class JavaFutures:
         self.ask("async orders,orders,orders nested")
         self.assertEqual(sorted(self.ask("join").split()), list("123456"))
 
+    def test_a_callback_may_wait_for_a_future_of_the_same_answer(self) -> None:
+        self.open(Slow())
+        self.assertEqual(self.ask("chain 20").split(), [str(number + number + 1) for number in range(1, 20)])
+
+    def test_virtual_threads_that_hold_all_carriers_get_their_ids(self) -> None:
+        self.open(Slow(), patience=10)
+        self.assertEqual(set(self.ask("pinned 64").split()), {str(number) for number in range(1, 65)})
+
     def test_a_future_fails_like_next(self) -> None:
         self.open(Server(answer=problem(401, "unauthorized")))
         for _ in range(2):  # while it waits, and at once

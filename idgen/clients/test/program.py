@@ -15,6 +15,9 @@ It reads commands from stdin and answers each with a line:
     sleeps COUNT                                           how often so many calls at once have begun to wait
     async NAMESPACES [nested]                              ok; like `start` with `nextAsync`, but a failure shows its
                                                            class. With `nested`, a callback calls `next` (only Java)
+    chain COUNT                                            the sums of neighbours among so many futures, each from a
+                                                           callback that waits for the later one (only Java)
+    pinned COUNT                                           the IDs of so many pinned virtual threads (only Java)
     cancel                                                 whether it cancelled the oldest of these calls (only Java)
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
     threads id|each|atomic THREADS COUNT                   ok, after each thread has taken COUNT IDs from the client,
