@@ -14,6 +14,7 @@ const { X509Certificate, randomUUID } = require('node:crypto');
 const { readFileSync } = require('node:fs');
 import http from 'node:http';
 import https from 'node:https';
+const { setImmediate } = require('node:timers/promises');
 const { createSecureContext } = require('node:tls');
 
 const VERSION = '0.1.24';
@@ -329,7 +330,9 @@ class Ids {
     const id = this.#take() ?? (await this.#wait());
     if (this.#options.bigint) return BigInt(id);
     if (id <= Number.MAX_SAFE_INTEGER) return Number(id);
-    throw new RangeError(`${id} is too large for a number: set \`bigint\`, or use a namespace with \`int53\``);
+    return failLater(
+      new RangeError(`${id} is too large for a number: set \`bigint\`, or use a namespace with \`int53\``),
+    );
   }
 
   /**
@@ -412,6 +415,8 @@ class Ids {
         now = performance.now();
       }
       return call.id;
+    } catch (error) {
+      return failLater(error);
     } finally {
       this.#calls.delete(call);
     }
@@ -725,9 +730,10 @@ class Client {
   }
 
   #ids(namespace) {
-    if (this.#isClosed) throw new Error('the client is closed');
     if (!this.#byName.has(namespace)) this.#byName.set(namespace, this.#create(namespace));
-    return this.#byName.get(namespace);
+    const ids = this.#byName.get(namespace);
+    if (this.#isClosed) ids.close();
+    return ids;
   }
 
   /** Drops the reserved IDs, ends all waiting calls and requests, and closes the connections. */
@@ -752,6 +758,15 @@ function checkOptions(options) {
     if (name === 'caFile' && typeof value === 'number') throw new TypeError('caFile must be the name of a file');
   }
   if (options.timeout === 0) throw new TypeError('timeout is 0, so no request could succeed');
+}
+
+/**
+ * Throws the error after the event loop has run. Otherwise, a loop that retries at once would only ever run microtasks,
+ * and starve all timers and all answers, also the one that it needs.
+ */
+async function failLater(error) {
+  await setImmediate(); // The global function of this name would hang under Jest's fake timers.
+  throw error;
 }
 
 /** Returns the URL from which a server issues IDs. `place` is its index among the servers. */

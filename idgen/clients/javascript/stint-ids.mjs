@@ -12,6 +12,7 @@ import { X509Certificate, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
+import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 
 const VERSION = '0.1.24';
@@ -327,7 +328,9 @@ export class Ids {
     const id = this.#take() ?? (await this.#wait());
     if (this.#options.bigint) return BigInt(id);
     if (id <= Number.MAX_SAFE_INTEGER) return Number(id);
-    throw new RangeError(`${id} is too large for a number: set \`bigint\`, or use a namespace with \`int53\``);
+    return failLater(
+      new RangeError(`${id} is too large for a number: set \`bigint\`, or use a namespace with \`int53\``),
+    );
   }
 
   /**
@@ -410,6 +413,8 @@ export class Ids {
         now = performance.now();
       }
       return call.id;
+    } catch (error) {
+      return failLater(error);
     } finally {
       this.#calls.delete(call);
     }
@@ -723,9 +728,10 @@ export class Client {
   }
 
   #ids(namespace) {
-    if (this.#isClosed) throw new Error('the client is closed');
     if (!this.#byName.has(namespace)) this.#byName.set(namespace, this.#create(namespace));
-    return this.#byName.get(namespace);
+    const ids = this.#byName.get(namespace);
+    if (this.#isClosed) ids.close();
+    return ids;
   }
 
   /** Drops the reserved IDs, ends all waiting calls and requests, and closes the connections. */
@@ -750,6 +756,15 @@ function checkOptions(options) {
     if (name === 'caFile' && typeof value === 'number') throw new TypeError('caFile must be the name of a file');
   }
   if (options.timeout === 0) throw new TypeError('timeout is 0, so no request could succeed');
+}
+
+/**
+ * Throws the error after the event loop has run. Otherwise, a loop that retries at once would only ever run microtasks,
+ * and starve all timers and all answers, also the one that it needs.
+ */
+async function failLater(error) {
+  await setImmediate(); // The global function of this name would hang under Jest's fake timers.
+  throw error;
 }
 
 /** Returns the URL from which a server issues IDs. `place` is its index among the servers. */

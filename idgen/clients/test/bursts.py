@@ -84,6 +84,15 @@ class PythonBursts:
         self.run_python(sys.executable, "-c", script)
 
 
+class JavaScriptCalls:
+    def test_a_call_that_fails_lets_the_event_loop_run(self) -> None:
+        refuses, too_large = Server(answer=problem(401, "unauthorized")), Server(first=2**60)
+        for server, options in [(refuses, {}), (too_large, {}), (Server(), {"patience": 0}), (Server(), {"key": "\0"})]:
+            self.open(server, **options)
+            self.assertEqual([self.ask("yields"), self.ask("yields")], ["true", "true"])
+            self.assertEqual([self.ask("close"), self.ask("yields")], ["ok", "true"])
+
+
 class JavaFutures:
     most_sleeps = 8  # A thread also sleeps for the lock, and wakes each second.
 

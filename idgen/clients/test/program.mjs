@@ -113,6 +113,21 @@ const commands = {
     gc();
     return 'ok';
   },
+  async yields() {
+    const calls = [() => withNumbers.next(), () => ids.text('ord'), () => client.next('orders')];
+    for (const call of calls) {
+      let hasYielded = false;
+      setImmediate().then(() => {
+        hasYielded = true;
+      });
+      const hasFailed = await call().then(
+        () => false,
+        () => true,
+      );
+      if (hasFailed && !hasYielded) return 'false';
+    }
+    return 'true';
+  },
   why() {
     const logged = [lastError, ids, client];
     return `${inspect(logged, { showHidden: true, depth: 5 })} ${JSON.stringify(logged)}`.replace(/\s+/g, ' ');

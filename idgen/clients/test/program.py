@@ -34,6 +34,7 @@ It reads commands from stdin and answers each with a line:
     why                                                    the last error and the client, as a log would show them
     pickle                                                 `same` if the last error survives serializing (Python, Java)
     pins                                                   whether a waiting call holds its thread (not Python, Go)
+    yields                                                 whether calls that fail let the event loop run (only JavaScript)
     exhaust NAMESPACES                                     ok; the next refill of each runs out of memory (Python, Java)
     break                                                  how many threads of HTTP clients it has ended (only Java)
     locale NAME                                            ok (only Java)

@@ -10,7 +10,7 @@ import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
-from bursts import Bursts, JavaFutures, PythonBursts
+from bursts import Bursts, JavaFutures, JavaScriptCalls, PythonBursts
 from connections import Connections, JavaScriptConnections, OwnPool, PythonConnections
 from exhaustion import DyingRefills, JavaExhaustion
 from keys import GoKeys, Keys, ProxyForHttps, PythonKeys
@@ -397,7 +397,10 @@ class Python(
         self.assertEqual((len(drawn), len(set(drawn))), (32, 32))
 
 
-class JavaScript(JavaScriptConnections, Rules, DynamicOptions, OwnPool, ProxyForHttps, SharingThreads, unittest.TestCase):
+class JavaScript(
+    JavaScriptCalls, JavaScriptConnections, Rules, DynamicOptions, OwnPool, ProxyForHttps, SharingThreads,
+    unittest.TestCase,
+):
     pass
 
 
