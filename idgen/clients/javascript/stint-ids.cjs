@@ -324,10 +324,11 @@ class Ids {
   /**
    * Returns an ID that nobody else gets. Throws `Refused` or `Unavailable`.
    *
+   * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
    * @returns {Promise<Big extends true ? bigint : number>}
    */
-  async next() {
-    const id = this.#take() ?? (await this.#wait());
+  async next(options) {
+    const id = this.#takeFor(options) ?? (await this.#wait(options?.signal));
     if (this.#options.bigint) return BigInt(id);
     if (id <= Number.MAX_SAFE_INTEGER) return Number(id);
     return failLater(
@@ -339,10 +340,12 @@ class Ids {
    * Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case.
    *
    * @param {string} prefix
+   * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
    * @returns {Promise<string>}
    */
-  async text(prefix) {
-    const digits = BigInt(this.#take() ?? (await this.#wait())).toString(32).padStart(13, '0');
+  async text(prefix, options) {
+    const id = this.#takeFor(options) ?? (await this.#wait(options?.signal));
+    const digits = BigInt(id).toString(32).padStart(13, '0');
     return `${prefix}_${digits.replace(/./g, (digit) => DIGITS[parseInt(digit, 32)])}`;
   }
 
@@ -365,6 +368,13 @@ class Ids {
     this.#failRequest?.(new Error('the client is closed'));
     this.#pause.wake?.();
     this.#wakeCalls();
+  }
+
+  /** Returns a reserved ID, unless there is none or the call is aborted. */
+  #takeFor(options) {
+    if (options === undefined) return this.#take();
+    if (options?.aborted !== undefined) throw new TypeError('pass the signal in an object, as in next({ signal })');
+    return options?.signal?.aborted ? undefined : this.#take();
   }
 
   /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
@@ -395,14 +405,20 @@ class Ids {
   }
 
   /** Waits for an ID. If IDs can't be reserved, a request that begins after this call brings it. */
-  async #wait() {
+  async #wait(signal) {
     let now = performance.now();
     const deadline = now + this.#options.patience;
     // A number that is requested after `sendBy` would probably arrive after the call has given up, and be lost.
     const call = { id: undefined, sendBy: now + 0.9 * this.#options.patience, wake: undefined };
+    const leave = () => {
+      this.#calls.delete(call);
+      call.wake?.();
+    };
+    signal?.addEventListener('abort', leave);
     this.#calls.add(call);
     try {
       while (call.id === undefined) {
+        signal?.throwIfAborted();
         if (this.#isClosed) throw new Error('the client is closed');
         if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
         this.#refill();
@@ -419,6 +435,7 @@ class Ids {
       return failLater(error);
     } finally {
       this.#calls.delete(call);
+      signal?.removeEventListener('abort', leave);
     }
   }
 
@@ -702,10 +719,11 @@ class Client {
    * Returns an ID of this namespace that nobody else gets. Throws `Refused` or `Unavailable`.
    *
    * @param {string} namespace
+   * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
    * @returns {Promise<Big extends true ? bigint : number>}
    */
-  async next(namespace) {
-    return this.#ids(namespace).next();
+  async next(namespace, options) {
+    return this.#ids(namespace).next(options);
   }
 
   /**
@@ -713,10 +731,11 @@ class Client {
    *
    * @param {string} namespace
    * @param {string} prefix
+   * @param {{ signal?: AbortSignal }} [options] If `signal` aborts, the call throws its reason, and takes no ID.
    * @returns {Promise<string>}
    */
-  async text(namespace, prefix) {
-    return this.#ids(namespace).text(prefix);
+  async text(namespace, prefix, options) {
+    return this.#ids(namespace).text(prefix, options);
   }
 
   /**

@@ -78,6 +78,7 @@ public class Program {
         case "burst" -> burst(Integer.parseInt(line[1]));
         case "sleeps" -> String.valueOf(sleeps(Integer.parseInt(line[1])));
         case "async" -> startAsync(line[1].split(","), line.length > 2);
+        case "abandon" -> abandon(line[1], Integer.parseInt(line[2]));
         case "chain" -> chain(Integer.parseInt(line[1]));
         case "pinned" -> pinned(Integer.parseInt(line[1]));
         case "cancel" -> String.valueOf(FUTURES.remove(0).cancel(false));
@@ -147,6 +148,12 @@ public class Program {
       STARTED.add(text.exceptionally(error -> error.getCause().getClass().getSimpleName()));
     }
     return "ok";
+  }
+
+  private static String abandon(String name, int count) {
+    Supplier<CompletableFuture<Long>> call =
+        () -> client.nextAsync(name).completeOnTimeout(-1L, 50, TimeUnit.MILLISECONDS);
+    return Stream.generate(call).limit(count).toList().stream().allMatch(each -> each.join() < 0) ? "ok" : "served";
   }
 
   /** The callback of each future waits for the next future. */

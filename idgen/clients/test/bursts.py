@@ -63,6 +63,15 @@ class Bursts:
         self.open(server, patience=3_600)
         self.assertEqual(self.burst(1_000), (list(range(1, 251)), 750))
 
+    def test_calls_that_their_caller_has_ended_get_no_compact_number_and_no_reserved_id(self) -> None:
+        for answer in (None, (200, {"ranges": [{"start": 1, "end": 101}]})):
+            freeze = self.freeze()
+            self.open(Compact(lambda name, freeze=freeze, answer=answer: freeze(name) or answer))
+            self.assertEqual(self.ask("abandon orders 50"), "ok")
+            freeze.set()
+            self.assertEqual(self.ask("each orders"), "1")
+            self.ask("close")
+
 
 class PythonBursts:
     def test_a_woken_call_that_is_cancelled_leaves_its_id_to_the_next_one(self) -> None:
@@ -85,6 +94,13 @@ class PythonBursts:
 
 
 class JavaScriptCalls:
+    def test_a_call_whose_signal_has_aborted_throws_its_reason_and_takes_no_id(self) -> None:
+        self.open()
+        self.assertEqual(self.ask("runs 1"), "1-1")
+        self.assertEqual(self.ask("aborted wrapped"), "invalid gone")
+        self.assertIn("next({ signal })", self.ask("aborted bare"))
+        self.assertEqual(self.ask("runs 1"), "2-2")
+
     def test_a_call_that_fails_lets_the_event_loop_run(self) -> None:
         refuses, too_large = Server(answer=problem(401, "unauthorized")), Server(first=2**60)
         for server, options in [(refuses, {}), (too_large, {}), (Server(), {"patience": 0}), (Server(), {"key": "\0"})]:

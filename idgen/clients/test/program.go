@@ -96,6 +96,9 @@ func run(line []string) (string, error) {
 		for _, namespace := range strings.Split(line[1], ",") {
 			start(namespace)
 		}
+	case "abandon":
+		count, _ := strconv.Atoi(line[2])
+		abandon(ctx, line[1], count)
 	case "join":
 		return join(), nil
 	case "each":
@@ -155,6 +158,17 @@ func start(namespace string) {
 		}
 		result <- id
 	}()
+}
+
+// abandon cancels its calls without a deadline, which the client would see coming.
+func abandon(ctx context.Context, namespace string, count int) {
+	ctx, cancel := context.WithCancel(ctx)
+	time.AfterFunc(50*time.Millisecond, cancel)
+	var calls sync.WaitGroup
+	for range count {
+		calls.Go(func() { _, _ = client.Next(ctx, namespace) })
+	}
+	calls.Wait()
 }
 
 func join() string {

@@ -44,6 +44,15 @@ const commands = {
     for (const namespace of namespaces.split(',')) started.push(client.next(namespace).catch(() => 'failed'));
     return 'ok';
   },
+  async abandon(namespace, count) {
+    const options = () => ({ signal: AbortSignal.timeout(50) });
+    const calls = Array.from({ length: count }, (_, place) =>
+      place % 2 ? client.next(namespace, options()) : client.text(namespace, 'ord', options()),
+    );
+    const results = await Promise.allSettled(calls);
+    return results.every(({ reason }) => reason?.name === 'TimeoutError') ? 'ok' : 'not aborted';
+  },
+  aborted: (form) => ids.next(form === 'bare' ? AbortSignal.abort() : { signal: AbortSignal.abort(new TypeError('gone')) }),
   join: async () => (await Promise.all(started.splice(0))).join(' '),
   async burst(count) {
     const calls = Array.from({ length: count }, () => ids.next().catch(() => 'failed'));

@@ -10,6 +10,8 @@ It reads commands from stdin and answers each with a line:
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
     each NAMESPACES                                        a new ID of each, from one client for all namespaces
     start NAMESPACES                                       ok; like `each`, but all at once and in the background
+    abandon NAMESPACE COUNT                                ok, after so many calls of the client for all namespaces have
+                                                           begun to wait, and were then ended by their caller
     join                                                   the result of each started call: an ID, or `failed`
     burst COUNT                                            the results of so many calls at once, async where possible
     sleeps COUNT                                           how often so many calls at once have begun to wait
@@ -34,6 +36,7 @@ It reads commands from stdin and answers each with a line:
     why                                                    the last error and the client, as a log would show them
     pickle                                                 `same` if the last error survives serializing (Python, Java)
     pins                                                   whether a waiting call holds its thread (not Python, Go)
+    aborted bare|wrapped                                   the result of a call with an aborted signal (only JavaScript)
     yields                                                 whether calls that fail let the event loop run (only JavaScript)
     exhaust NAMESPACES                                     ok; the next refill of each runs out of memory (Python, Java)
     break                                                  how many threads of HTTP clients it has ended (only Java)
@@ -88,6 +91,12 @@ def draw_in_threads(count):
 async def burst(count):
     results = await asyncio.gather(*(ids.next_async() for _ in range(count)), return_exceptions=True)
     return ["failed" if isinstance(result, Exception) else result for result in results]
+
+
+async def abandon(namespace, count):
+    calls = [asyncio.wait_for(client.next_async(namespace), 0.05) for _ in range(count)]
+    results = await asyncio.gather(*calls, return_exceptions=True)
+    return ["ok"] if all(isinstance(result, TimeoutError) for result in results) else results
 
 
 def sleeps(count):
@@ -201,6 +210,8 @@ for line in sys.stdin:
         elif command == "exhaust":
             for name in arguments[0].split(","):
                 fail_next_refill(name)
+        elif command == "abandon":
+            answer = asyncio.run(abandon(arguments[0], int(arguments[1])))
         elif command == "join":
             answer = ["failed" if call.exception() else call.result() for call in started]
             started.clear()

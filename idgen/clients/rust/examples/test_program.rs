@@ -58,6 +58,13 @@ impl Program {
                 return Ok(drawn.collect::<Result<Vec<_>, Error>>()?.join(" "));
             }
             ["start", namespaces] => namespaces.split(',').for_each(|namespace| self.start(namespace.to_owned())),
+            ["abandon", namespace, count] => {
+                let client = self.client.as_ref().ok_or(Error::Closed)?;
+                let mut calls: Vec<_> = (0..number(count)).map(|_| Box::pin(client.next_async(namespace))).collect();
+                for call in &mut calls {
+                    assert!(call.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+                }
+            }
             ["join"] => {
                 let results = self.started.drain(..).map(|call| call.join().expect("no call panics"));
                 return Ok(results.collect::<Vec<_>>().join(" "));
