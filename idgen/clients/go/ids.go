@@ -750,7 +750,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 	defer cancel()
 	form, read := "ranges", rangesOf
 	if ids.isOnDemand {
-		form, read = "string", func(answer issuedIDs) []idRange { return singlesOf(answer, count) }
+		form, read = "string", singlesOf
 	}
 	body, err := json.Marshal(map[string]any{"namespace": ids.config.Namespace, "count": count, "as": form})
 	if err != nil {
@@ -792,7 +792,7 @@ func (ids *IDs) post(to *server, count int, tokens []string) ([]idRange, time.Du
 		if answer.Namespace != nil && *answer.Namespace != ids.config.Namespace {
 			return nil, 0, fmt.Errorf("%s: %s", to.url, misdirected)
 		}
-		if ranges := read(answer); len(ranges) > 0 {
+		if ranges := read(answer, count); len(ranges) > 0 {
 			ids.cluster.witness.renew(tokens, tokensOf(response.Header))
 			return ranges, 0, nil
 		}
@@ -1062,8 +1062,9 @@ type issuedIDs struct {
 	IDs       []string
 }
 
-// rangesOf returns the ranges of an answer, or none unless all are valid.
-func rangesOf(answer issuedIDs) (ranges []idRange) {
+// rangesOf returns the ranges of an answer, or none unless all are valid and have at most count IDs together.
+func rangesOf(answer issuedIDs, count int) (ranges []idRange) {
+	allowed := uint64(count)
 	for _, part := range answer.Ranges {
 		step := uint64(1)
 		if part.Step != nil {
@@ -1076,6 +1077,11 @@ func rangesOf(answer issuedIDs) (ranges []idRange) {
 		if start >= end || step == 0 || (end-start)%step != 0 {
 			return nil
 		}
+		size := (end - start) / step
+		if size > allowed || end-step > math.MaxInt64 {
+			return nil
+		}
+		allowed -= size
 		ranges = append(ranges, idRange{start, end, step, time.Now()})
 	}
 	return ranges

@@ -499,7 +499,7 @@ class Ids {
         const answer = await this.#post(server, asked, this.#cluster.deployment.tokens);
         status = answer.status;
         const body = status === 200 && !this.#isMisdirected(answer.body) ? answer.body : {};
-        ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
+        ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, asked, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
           this.#cluster.deployment.renewTokens(answer.sent, answer.witness);
           this.#failures.clear();
@@ -840,16 +840,20 @@ async function readText(body) {
   return text + decoder.decode();
 }
 
-/** Returns the ranges of an answer, or none unless all are valid. */
-function rangesOf(body, expires) {
+/** Returns the ranges of an answer, or none unless all are valid and have at most `count` IDs together. */
+function rangesOf(body, count, expires) {
   const ranges = [];
+  let total = 0;
   for (const part of Array.isArray(body?.ranges) ? body.ranges : []) {
     const numbers = [part?.start, part?.end, part?.step ?? '1'];
     if (!numbers.every((number) => /^\d+$/.test(number))) return [];
     const [next, end, step] = numbers.map(BigInt);
     if (next >= end || step === 0n || (end - next) % step !== 0n) return [];
+    const left = Number((end - next) / step);
+    total += left;
+    if (total > count || end - step >= 2n ** 63n) return [];
     const exact = end <= Number.MAX_SAFE_INTEGER ? Number : BigInt; // Numbers are much faster.
-    ranges.push({ next: exact(next), step: exact(step), left: Number((end - next) / step), expires });
+    ranges.push({ next: exact(next), step: exact(step), left, expires });
   }
   return ranges;
 }

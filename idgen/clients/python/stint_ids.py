@@ -831,7 +831,7 @@ class _Reserved:
                 status, retry_after = answer.status, answer.retry_after
                 if status == 200 and not self.is_misdirected(answer.fields):
                     expires = time.monotonic() + self.ids._max_age
-                    ranges = _singles(answer.fields, asked) if calls else _ranges(answer.fields, expires)
+                    ranges = _singles(answer.fields, asked) if calls else _ranges(answer.fields, asked, expires)
                 if ranges:
                     break
                 problem = self.problem(status, answer.fields)
@@ -1086,14 +1086,17 @@ def _trusting(authorities: str | None) -> ssl.SSLContext:
     return context
 
 
-def _ranges(answer: dict[str, Any], expires: float) -> list[list[Any]]:
-    """Returns the ranges of an answer, or none unless all are valid."""
+def _ranges(answer: dict[str, Any], count: int, expires: float) -> list[list[Any]]:
+    """Returns the ranges of an answer, or none unless all are valid and have at most `count` IDs together."""
     try:
         ranges = [(part["start"], part["end"], part.get("step", 1)) for part in answer["ranges"]]
     except (KeyError, TypeError):
         return []
     for start, end, step in ranges:
         if {type(start), type(end), type(step)} != {int} or not 0 <= start < end or step < 1 or (end - start) % step:
+            return []
+        count -= (end - start) // step
+        if count < 0 or end - step >= 2**63:
             return []
     return [[*part, expires] for part in ranges]
 

@@ -34,6 +34,8 @@ def interrupted(call, instruction):
 
 
 class Interruptions(unittest.TestCase):
+    reserve = 0
+
     def setUp(self):
         tens = itertools.count(10, 10)  # Each is a range of its own, like a scrambled ID.
 
@@ -43,7 +45,7 @@ class Interruptions(unittest.TestCase):
         self.server = Server(answer=answer)
 
     def check(self, earlier_calls, instruction):
-        ids = Ids(self.server.url, KEY, "orders", reserve=0)
+        ids = Ids(self.server.url, KEY, "orders", reserve=self.reserve)
         drawn = [ids.next() for _ in range(earlier_calls)]
         was_interrupted = interrupted(lambda: drawn.append(ids.next()), instruction)
         later = []
@@ -65,14 +67,19 @@ class Interruptions(unittest.TestCase):
         self.check_each_instruction(earlier_calls=49)
 
     def test_a_call_that_sets_ids_aside_for_calls_without_the_lock(self):
-        self.server = Server(answer=lambda _: (200, {"ranges": [{"start": 10, "end": 10**9 + 10, "step": 10}]}))
-        self.check_each_instruction(earlier_calls=257)
+        def answer(count):
+            start, self.server.next = self.server.next, self.server.next + 10 * count
+            return 200, {"ranges": [{"start": start, "end": self.server.next, "step": 10}]}
+
+        self.server = Server(first=10, answer=answer)
+        self.reserve = 60  # The second request is then for 1,000 IDs.
+        self.check_each_instruction(earlier_calls=100)
 
     def test_ids_that_are_set_aside_count_as_left_and_end_with_the_client(self):
-        server = Server(answer=lambda _: (200, {"ranges": [{"start": 1, "end": 100_001}]}))
-        ids = Ids(server.url, KEY, "orders")
-        self.assertEqual([ids.next() for _ in range(1000)], list(range(1, 1001)))
-        self.assertEqual(ids.status().left, 99_000)
+        ids = Ids(Server().url, KEY, "orders")
+        self.assertEqual([ids.next() for _ in range(201)], list(range(1, 202)))
+        self.assertTrue(ids._reserved().ready)
+        self.assertEqual(ids.status().left, 899)
         ids.close()
         self.assertRaises(RuntimeError, ids.next)
 

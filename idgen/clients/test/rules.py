@@ -33,6 +33,9 @@ class Rules(Bursts, Keys, Kinds, Options, Tenants, Connections, Names, Reserves,
     @classmethod
     def setUpClass(cls):
         cls.program = cls.start()
+        # `tearDown` needs a client, also after a test that has used only another program.
+        print(f"open http://127.0.0.1:1 {KEY} orders 60 1 1", file=cls.program.stdin, flush=True)
+        assert cls.program.stdout.readline() == "ok\n"
 
     @classmethod
     def start(cls, launcher=(), **variables):
@@ -209,6 +212,19 @@ class Rules(Bursts, Keys, Kinds, Options, Tenants, Connections, Names, Reserves,
             self.open(server, patience=0.03)
             self.unavailable_because("isn't Stint's")
             self.assertLess(len(server.times), 10 + 5 * (time.monotonic() - started), body)
+            self.ask("close")
+
+    def test_too_many_or_too_large_ids_are_failures(self):
+        for ranges in [
+            [{"start": 1, "end": 102}],
+            [{"start": 1, "end": 100}, {"start": 200, "end": 202}],
+            [{"start": 2**63, "end": 2**63 + 1}],
+            [{"start": 1, "end": 2**64 - 1}],
+            [{"start": 2**63 - 1, "end": 2**63 + 1}],
+            [{"start": 0, "end": 2**63}] * 2,
+        ]:
+            self.open(Server(answer=lambda _, ranges=ranges: (200, {"ranges": ranges})), patience=0.05)
+            self.unavailable_because("isn't Stint's")
             self.ask("close")
 
     def test_snowflake_ids_are_dropped_after_twice_the_reserve_and_other_ids_are_kept(self):
@@ -464,15 +480,6 @@ class Rust(Rules, OwnPool, BackgroundRefills, SharingThreads, unittest.TestCase)
             self.wait_for(lambda: server.times)
             self.assertEqual(self.ask("drop"), "ok")
             self.wait_for(lambda: len(os.listdir(f"/proc/{self.program.pid}/task")) == 1)
-
-    def test_too_many_or_too_large_ids_are_failures(self):
-        for ranges in [
-            [{"start": 1, "end": 102}],
-            [{"start": 2**63 - 1, "end": 2**63 + 1}],
-            [{"start": 0, "end": 2**63}] * 2,
-        ]:
-            self.open(Server(answer=lambda _, ranges=ranges: (200, {"ranges": ranges})), patience=0.05)
-            self.unavailable_because("isn't Stint's")
 
     def test_a_long_detail_is_cut_after_the_key_is_masked(self):
         self.open(Server(answer=problem(403, "forbidden", "a" * 995 + KEY * 1_000)))
