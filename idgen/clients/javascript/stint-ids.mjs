@@ -209,7 +209,7 @@ class Cluster {
    * @param {string} [caFile]
    */
   constructor(addresses, caFile) {
-    const context = caFile === undefined ? undefined : createSecureContext({ ca: readAuthorities(caFile) });
+    const context = caFile === undefined ? undefined : trusting(caFile);
     const urls = [addresses].flat().map(serverUrl);
     if (urls.length === 0) throw new TypeError('there must be at least one server');
     this.deployment = Deployment.of(urls);
@@ -802,6 +802,11 @@ function createAgent(url, secureContext) {
   const options = { keepAlive: true, timeout: MAX_IDLE };
   if (url.protocol === 'http:') return new http.Agent({ ...options, proxyEnv: {} }); // A proxy could read the key.
   return new https.Agent({ ...options, secureContext, proxyEnv: https.globalAgent.options?.proxyEnv });
+}
+
+function trusting(caFile) {
+  // The file may have only an intermediate authority.
+  return createSecureContext({ ca: readAuthorities(caFile), allowPartialTrustChain: true });
 }
 
 /** Returns the certificates in a PEM file. Node.js itself would ignore invalid ones. */

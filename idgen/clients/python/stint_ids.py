@@ -1082,6 +1082,7 @@ def _trusting(authorities: str | None) -> ssl.SSLContext:
     if authorities is None:
         return ssl._create_default_https_context()  # the default of `http.client`, which programs may replace (PEP 476)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # It checks the certificate and the host name.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # The file may have only an intermediate authority.
     context.load_verify_locations(cadata=authorities)
     return context
 

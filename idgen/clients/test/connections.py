@@ -26,10 +26,10 @@ def hang_up(server: Server) -> None:
 
 
 class Connections:
-    def tls_server(self, name: str = "127.0.0.1") -> TlsServer:
+    def tls_server(self, name: str = "127.0.0.1", is_intermediate: bool = False) -> TlsServer:
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
-        return TlsServer(pathlib.Path(directory.name, "tls"), name)
+        return TlsServer(pathlib.Path(directory.name, "tls"), name, is_intermediate)
 
     def open_trusting(self, trusted: TlsServer, server: Server, **options: float) -> None:
         self.assertEqual(self.ask(f"trust {urllib.parse.quote(str(trusted.authority))}"), "ok")
@@ -40,6 +40,11 @@ class Connections:
         proxy.nodes = itertools.repeat(node)
         self.open_trusting(proxy, proxy)
         return proxy
+
+    def test_an_intermediate_authority_can_be_trusted(self) -> None:
+        server = self.tls_server(is_intermediate=True)
+        self.open_trusting(server, server, patience=5)
+        self.assertEqual(self.ask("runs 1"), "1-1")
 
     def test_compact_numbers_share_a_tls_connection_and_none_is_lost_when_the_server_closes_it(self) -> None:
         node = Compact()

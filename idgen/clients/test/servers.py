@@ -113,14 +113,18 @@ class Scrambled(Server):
 class TlsServer(Server):
     """Has a certificate for the IP address `name`, from a new authority. That one's certificate is in `authority`."""
 
-    def __init__(self, directory: pathlib.Path, name: str = "127.0.0.1") -> None:
+    def __init__(self, directory: pathlib.Path, name: str = "127.0.0.1", is_intermediate: bool = False) -> None:
         def create(file: str, *options: str) -> None:
             new_key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{file}.key"]
             command = ["openssl", "req", "-x509", *new_key, "-out", f"{file}.pem", "-subj", f"/CN={file}", *options]
             subprocess.run(command, cwd=directory, check=True, capture_output=True)
 
         directory.mkdir()
-        create("authority", "-addext", "keyUsage=keyCertSign")  # Python 3.13 demands it.
+        signs = ["-addext", "keyUsage=keyCertSign"]  # Python 3.13 demands it.
+        if is_intermediate:
+            create("root", *signs)
+            signs += ["-CA", "root.pem", "-CAkey", "root.key"]
+        create("authority", *signs)
         extensions = ["-addext", f"subjectAltName=IP:{name}", "-addext", "basicConstraints=CA:FALSE"]
         create("server", "-CA", "authority.pem", "-CAkey", "authority.key", *extensions)
         self.authority = directory / "authority.pem"

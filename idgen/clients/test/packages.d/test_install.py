@@ -122,7 +122,8 @@ class JavaScript(Package):
         project.write("package.json", "{}")
         project.copy("use.mts")
         project.run(block("ids/clients.md", "npm install") + f"{self.TSC} use.mts")
-        self.check_program(project, "node use.mjs", unknown="unable to verify", misnamed="altnames")
+        unknown = "unable to (verify the first|get local issuer) certificate"  # without and with `caFile`
+        self.check_program(project, "node use.mjs", unknown=unknown, misnamed="altnames")
         installed = project.path / "node_modules/stint-ids"
         self.assertEqual((installed / "LICENSE").read_bytes(), LICENCE)
         self.assertEqual(json.loads((installed / "package.json").read_text())["version"], VERSION)
