@@ -53,6 +53,7 @@ const (
 	maxAnswerBytes = 8 << 20
 	foreignAnswer  = "the answer isn't Stint's: check the address and the proxy"
 	misdirected    = "the answer is for another namespace: check the proxy"
+	missingKey     = "the API key is missing or empty"
 	invalidKey     = "the API key contains a line break or another character that isn't printable ASCII"
 	// The most requests of a client at once. With hundreds, a busy machine reads answers too late, and loses numbers.
 	slots = 16
@@ -158,6 +159,9 @@ func (c Config) check() error {
 			const form = "a URL such as http://node-1:8080, without a user, a password or a query"
 			return fmt.Errorf("%w: server number %d must be %s", ErrInvalidConfig, i+1, form)
 		}
+	}
+	if c.Namespace == "" {
+		return fmt.Errorf("%w: the Namespace is missing", ErrInvalidConfig)
 	}
 	if c.Reserve < 0 {
 		return fmt.Errorf("%w: Reserve is negative", ErrInvalidConfig)
@@ -306,8 +310,9 @@ func newIDs(config Config, shared *cluster) *IDs {
 	config = config.masked()
 	ids := &IDs{config: config, maxAge: maxAge, size: 10, usedSince: time.Now()}
 	ids.key, ids.failure, ids.maxCount = func() string { return key }, errNoAnswer, maxCount
-	if strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {
-		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
+	// Only the calls fail, because builds and tests may start a service without its secrets.
+	if problem := keyProblem(key); problem != "" {
+		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", problem}
 		ids.refusedUntil = time.Now().Add(100 * 365 * 24 * time.Hour)
 	}
 	ids.cluster = shared
@@ -316,6 +321,16 @@ func newIDs(config Config, shared *cluster) *IDs {
 		ids.routes = append(ids.routes, &route{server: each})
 	}
 	return ids
+}
+
+func keyProblem(key string) string {
+	switch {
+	case key == "":
+		return missingKey
+	case strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }):
+		return invalidKey
+	}
+	return ""
 }
 
 // NewWithCA is like New, but the client trusts the certificate authorities in a PEM file, instead of the system's.
@@ -364,11 +379,16 @@ type Client struct {
 }
 
 // NewClient is like New, for any number of namespaces. It ignores Config.Namespace.
-func NewClient(config Config) *Client { return &Client{template: New(config)} }
+func NewClient(config Config) *Client { return &Client{template: New(config.forTemplate())} }
+
+func (c Config) forTemplate() Config {
+	c.Namespace = "template"
+	return c
+}
 
 // NewClientWithCA is like NewWithCA, for any number of namespaces.
 func NewClientWithCA(config Config, caFile string) (*Client, error) {
-	template, err := NewWithCA(config, caFile)
+	template, err := NewWithCA(config.forTemplate(), caFile)
 	if err != nil {
 		return nil, err
 	}
@@ -377,7 +397,7 @@ func NewClientWithCA(config Config, caFile string) (*Client, error) {
 
 // NewClientOnDemand is like NewOnDemand, for any number of namespaces.
 func NewClientOnDemand(config Config, caFile string) (*Client, error) {
-	template, err := NewOnDemand(config, caFile)
+	template, err := NewOnDemand(config.forTemplate(), caFile)
 	if err != nil {
 		return nil, err
 	}
@@ -821,9 +841,6 @@ func (ids *IDs) problem(status int, text []byte) *RefusedError {
 }
 
 func (ids *IDs) withoutKey(text string) string {
-	if ids.key() == "" {
-		return text
-	}
 	return strings.ReplaceAll(text, ids.key(), "***")
 }
 

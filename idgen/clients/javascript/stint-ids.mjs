@@ -45,6 +45,7 @@ const SERVER = /^https?:\/\/(?!\/|.*:\/\/)[^\s,@?#]+$/i; // one address, without
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
 const MISDIRECTED = 'the answer is for another namespace: check the proxy';
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
+const MISSING_KEY = 'the API key is missing or empty';
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
 /** Stint refused to issue IDs, and will refuse again until somebody fixes the cause. */
@@ -282,7 +283,7 @@ export class Ids {
 
   /**
    * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
-   * @param {string} key the API key
+   * @param {string | undefined} key the API key
    * @param {string} namespace
    * @param {object} [options] All times are in milliseconds.
    * @param {number} [options.reserve] how long the reserved IDs should last at the current rate
@@ -294,13 +295,18 @@ export class Ids {
    */
   constructor(servers, key, namespace, options = {}) {
     checkOptions(options);
+    // A `Client` passes on whatever a call names, and the server refuses that.
+    if (!options[CLUSTER] && (typeof namespace !== 'string' || namespace === '')) {
+      throw new TypeError('the namespace is missing');
+    }
     const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile, onDemand = false } = options;
     this.#isOnDemand = onDemand;
     this.#cluster = options[CLUSTER] ?? new Cluster(servers, caFile);
     this.#due = new Map(this.#cluster.servers.map((server) => [server, 0]));
-    this.#key = `${key}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
-    if (/[^ -~]/.test(this.#key)) {
-      this.#refusal = [401, 'unauthorized', INVALID_KEY];
+    this.#key = `${key ?? ''}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
+    // Only the calls fail, because builds import modules without their secrets.
+    if (!/^[ -~]+$/.test(this.#key)) {
+      this.#refusal = [401, 'unauthorized', this.#key ? INVALID_KEY : MISSING_KEY];
       this.#refusedUntil = Infinity;
     }
     this.#headers = {
@@ -354,7 +360,7 @@ export class Ids {
    */
   status() {
     this.#dropExpired();
-    const failure = this.#refusedUntil === Infinity ? INVALID_KEY : [...this.#failures.values()].join('; ');
+    const failure = this.#refusedUntil === Infinity ? this.#refusal[2] : [...this.#failures.values()].join('; ');
     return { left: this.#isClosed ? 0 : this.#left, failure: failure || undefined };
   }
 
@@ -595,7 +601,7 @@ export class Ids {
   }
 
   #withoutKey(text) {
-    return this.#key ? text.replaceAll(this.#key, '***') : text;
+    return text.replaceAll(this.#key, '***');
   }
 
   #finish(ranges, refusal, count) {
@@ -703,7 +709,7 @@ export class Client {
 
   /**
    * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
-   * @param {string} key the API key
+   * @param {string | undefined} key the API key
    * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string,
    *   onDemand?: boolean }} [options]
    */

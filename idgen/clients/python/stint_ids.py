@@ -31,7 +31,7 @@ import types
 import urllib.parse
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple, NoReturn, Self
+from typing import Any, NamedTuple, NoReturn, Self, TypedDict, Unpack
 
 _VERSION = "0.1.24"
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
@@ -62,10 +62,12 @@ _MAX_TOKENS = 32  # With 120 characters each, they fit into a header of 4 KiB.
 _MAX_UNUSED_WITNESSES = 64  # sets of tokens that a process keeps although no client uses them
 _TOKEN = re.compile("[A-Za-z0-9_-]{1,120}")
 _SERVER = re.compile(r"https?://(?!/|.*://)[^\s,@?#]+", re.IGNORECASE)  # one address, without a password or a query
-# A subinterpreter may forbid daemon threads, and then waits for all threads before it ends. Python 3.11 can't forbid them.
+# A subinterpreter may forbid daemon threads, and then waits for all threads before it ends.
+# Python 3.11 lacks this function.
 _DAEMONS: bool = getattr(_thread, "daemon_threads_allowed", lambda: True)()
 _MISDIRECTED = "the answer is for another namespace: check the proxy"
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
+_MISSING_KEY = "the API key is missing or empty"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
 
 _SocketUser = Callable[[socket.socket], None]
@@ -94,6 +96,14 @@ class Status(NamedTuple):
 
     left: int  # the reserved IDs
     failure: str | None  # each server's last error since IDs last arrived, without the key
+
+
+class _Options(TypedDict, total=False):
+    reserve: float
+    timeout: float | None
+    patience: float
+    ca_file: str | os.PathLike[str] | None
+    on_demand: bool
 
 
 class _Answer(NamedTuple):
@@ -177,7 +187,7 @@ class Ids:
     def __init__(
         self,
         servers: str | Iterable[str],
-        key: str,
+        key: str | None,
         namespace: str,
         *,
         reserve: float = 60,
@@ -194,10 +204,11 @@ class Ids:
         `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
         `on_demand`: whether each call waits for a request, as it always does in an ordered namespace.
 
-        Raises `TypeError` or `ValueError` if an address or an option is invalid.
+        Raises `TypeError` or `ValueError` if an address or an option is invalid. Without a key, only the calls fail,
+        because builds import modules without their secrets.
         """
         # Sentry and Django's debug page show the variables of each frame that an exception has passed.
-        self._key = key
+        self._key = "" if key is None else key
         del key
         urls = [servers] if isinstance(servers, str) else servers
         self._servers = [_server_url(number, url) for number, url in enumerate(urls, 1)]
@@ -206,6 +217,10 @@ class Ids:
         if not isinstance(self._key, str):
             raise TypeError(f"the API key must be a str, not {type(self._key).__name__}")
         self._key = self._key.strip(" \t\r\n")  # Keys from files end with a line break.
+        if not isinstance(namespace, str):
+            raise TypeError(f"the namespace must be a str, not {type(namespace).__name__}")
+        if not namespace:
+            raise ValueError("the namespace is missing")
         self._reserve = min(_seconds("reserve", reserve), _LONGEST_RESERVE)
         self._timeout = None if timeout is None else _seconds("timeout", timeout)
         self._patience = _seconds("patience", patience)
@@ -305,10 +320,10 @@ class Ids:
 class Client:
     """Issues the IDs of any number of namespaces, such as one for each tenant. It takes the options of `Ids`."""
 
-    def __init__(self, servers: str | Iterable[str], key: str, **options: Any) -> None:
+    def __init__(self, servers: str | Iterable[str], key: str | None, **options: Unpack[_Options]) -> None:
         self._key = key  # As in `Ids`, no variable may hold it when an exception is raised.
         del key
-        self._template = Ids(servers, self._key, "", **options)
+        self._template = Ids(servers, self._key, "template", **options)  # It has the settings, and issues nothing.
         del self._key
         self._by_name: dict[str, Ids] = _NotCopied()
 
@@ -337,6 +352,12 @@ class Client:
         self._template.close()
         for ids in self._by_name.copy().values():
             ids.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def _ids(self, namespace: str) -> Ids:
         if namespace not in self._by_name:  # No lock, because a fork could copy it while it is held.
@@ -611,8 +632,9 @@ class _Reserved:
         self.refiller: threading.Thread | None = None
         self.refusal: tuple[int, str, str] | None = None
         self.refused_until = 0.0
-        if not (ids._key.isascii() and ids._key.isprintable()):
-            self.refusal, self.refused_until = (401, "unauthorized", _INVALID_KEY), math.inf
+        self.key_problem = _key_problem(ids)
+        if self.key_problem:
+            self.refusal, self.refused_until = (401, "unauthorized", self.key_problem), math.inf
         # The last one of each server since IDs last arrived. `None` stands for the client itself.
         self.failures: dict[_Server | None, str] = {}
         self.due = dict.fromkeys(self.cluster.servers, 0.0)  # when this namespace may ask each again
@@ -713,7 +735,7 @@ class _Reserved:
         except BaseException:
             self.unlock()
             raise
-        return Status(left, _INVALID_KEY if self.refused_until == math.inf else failure or None)
+        return Status(left, self.key_problem or failure or None)
 
     def clear(self) -> None:
         self.closed.set()
@@ -955,7 +977,7 @@ class _Reserved:
         return status, kind.rpartition("/")[2], self.without_key(detail) if isinstance(detail, str) else ""
 
     def without_key(self, text: str) -> str:
-        return text.replace(self.ids._key, "***") if self.ids._key else text
+        return text.replace(self.ids._key, "***")
 
     def use_socket(self, opened: socket.socket) -> None:
         """Lets `close` end the request that uses this socket."""
@@ -1041,6 +1063,12 @@ def _read(answer: http.client.HTTPResponse) -> bytes:
 
 def _text(prefix: str, number: int) -> str:
     return prefix + "_" + "".join(_DIGITS[number >> shift & 31] for shift in range(60, -1, -5))
+
+
+def _key_problem(ids: Ids) -> str | None:
+    if not ids._key:
+        return _MISSING_KEY
+    return None if ids._key.isascii() and ids._key.isprintable() else _INVALID_KEY
 
 
 def _seconds(name: str, value: object) -> float:

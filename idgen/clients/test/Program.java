@@ -54,11 +54,12 @@ public class Program {
     try {
       return switch (line[0]) {
         case "open" -> {
-          String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
-          var servers = Stream.of(line[1].split(",")).map(url -> URLDecoder.decode(url, StandardCharsets.UTF_8)).toList();
-          ids = new Ids(servers, key, line[3], time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
+          String key = line[2].equals("-") ? null : URLDecoder.decode(line[2], StandardCharsets.UTF_8);
+          namespace = line[3].equals("-") ? null : line[3];
+          var encoded = Stream.of(line[1].split(","));
+          var servers = encoded.map(url -> URLDecoder.decode(url, StandardCharsets.UTF_8)).toList();
+          ids = new Ids(servers, key, namespace, time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
           client = new Ids.Client(servers, key, time(line[4]), time(line[5]), time(line[6]), authority, onDemand);
-          namespace = line[3];
           authority = null;
           onDemand = false;
           yield "ok";

@@ -13,7 +13,6 @@ class Options:
         return self.ask(f"open {servers or self.server.url} {KEY} orders {reserve} {timeout} {patience}")
 
     def assert_refused(self, reason: str, **options: object) -> None:
-        self.open()  # `tearDown` needs a client.
         answer = self.try_open(**options)
         self.assertRegex(answer, f"(?i)^invalid .*{reason}")
         self.assertNotIn(KEY, answer)
@@ -39,6 +38,19 @@ class Options:
         self.assert_refused("reserve", reserve=-1)
         self.assert_refused("timeout", timeout=-1)
         self.assert_refused("patience", patience=-0.5)
+
+    def test_a_missing_namespace_is_refused(self) -> None:
+        answer = self.ask(f"open {self.server.url} {KEY} - 60 30 30")
+        self.assertRegex(self.ask("runs 1") if isinstance(self, GoOptions) else answer, "(?i)^invalid .*namespace")
+
+    def test_a_missing_key_fails_each_call_without_a_request_but_not_the_creation(self) -> None:
+        for key in ("-", "\n"):
+            self.open(key=key)
+            for command in ("runs 1", "each orders"):
+                self.assertEqual(self.ask(command), "refused 401 unauthorized")
+                self.assertIn("the API key is missing", self.ask("why"))
+            self.assertIn("the API key is missing", self.ask("status"))
+        self.assertEqual(self.server.connections, [])
 
     def test_a_timeout_of_0_is_refused(self) -> None:
         self.assert_refused("timeout is 0", timeout=0)

@@ -66,11 +66,11 @@ func run(line []string) (string, error) {
 		for i, server := range servers {
 			servers[i], _ = url.PathUnescape(server)
 		}
-		key, _ := url.PathUnescape(line[2])
+		key, _ := url.PathUnescape(strings.TrimPrefix(line[2], "-"))
 		config = stint.Config{
 			Servers:   servers,
 			Key:       key,
-			Namespace: line[3],
+			Namespace: strings.TrimPrefix(line[3], "-"),
 			Reserve:   seconds(line[4]) + 1, // 0 would mean the default.
 			Timeout:   seconds(line[5]),
 		}

@@ -15,15 +15,16 @@ let onDemand;
 const started = [];
 const held = [];
 const commands = {
-  open(servers, key, namespace, ...seconds) {
+  open(servers, encodedKey, name, ...seconds) {
+    const [key, namespace] = [encodedKey, name].map((text) => (text === '-' ? undefined : decodeURIComponent(text)));
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
     const options = { reserve, timeout, patience, bigint: true, caFile, onDemand };
     const urls = servers.split(',').map(decodeURIComponent);
     onDemand = undefined;
     caFile = undefined;
-    ids = new Ids(urls, decodeURIComponent(key), namespace, options);
-    client = new Client(urls, decodeURIComponent(key), options);
-    withNumbers = new Ids(urls, decodeURIComponent(key), namespace, { ...options, bigint: false });
+    ids = new Ids(urls, key, namespace, options);
+    client = new Client(urls, key, options);
+    withNumbers = new Ids(urls, key, namespace, { ...options, bigint: false });
     return 'ok';
   },
   create(kind, json) {
@@ -52,7 +53,10 @@ const commands = {
     const results = await Promise.allSettled(calls);
     return results.every(({ reason }) => reason?.name === 'TimeoutError') ? 'ok' : 'not aborted';
   },
-  aborted: (form) => ids.next(form === 'bare' ? AbortSignal.abort() : { signal: AbortSignal.abort(new TypeError('gone')) }),
+  aborted(form) {
+    const signal = AbortSignal.abort(new TypeError('gone'));
+    return ids.next(form === 'bare' ? signal : { signal });
+  },
   join: async () => (await Promise.all(started.splice(0))).join(' '),
   async burst(count) {
     const calls = Array.from({ length: count }, () => ids.next().catch(() => 'failed'));

@@ -30,14 +30,14 @@ It reads commands from stdin and answers each with a line:
     text PREFIX [NAMESPACE]                                a new ID as text; with NAMESPACE, from the client for all
     hold                                                   ok; keeps the clients, also after the next `open`
     collect                                                ok, after a garbage collection
-    own NAMESPACE                                          a new ID, from an `Ids` object for that namespace (only Python)
+    own NAMESPACE                                          a new ID, from that namespace's own `Ids` (only Python)
     close                                                  ok
     tasks                                                  the number of threads, or in Go, of goroutines
     why                                                    the last error and the client, as a log would show them
     pickle                                                 `same` if the last error survives serializing (Python, Java)
     pins                                                   whether a waiting call holds its thread (not Python, Go)
     aborted bare|wrapped                                   the result of a call with an aborted signal (only JavaScript)
-    yields                                                 whether calls that fail let the event loop run (only JavaScript)
+    yields                                                 whether failing calls yield first (only JavaScript)
     exhaust NAMESPACES                                     ok; the next refill of each runs out of memory (Python, Java)
     break                                                  how many threads of HTTP clients it has ended (only Java)
     locale NAME                                            ok (only Java)
@@ -50,8 +50,9 @@ It reads commands from stdin and answers each with a line:
     demand                                                 ok; the next client has the option `on_demand`
     drop                                                   ok; drops the client without closing it (only Rust)
 
-SERVERS, KEY and JSON are percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`,
-`closed` or `forked`. For a wrong option, it is `invalid MESSAGE`.
+SERVERS, KEY and JSON are percent-encoded. A KEY or NAMESPACE of `-` is missing, like an unset variable. If there is no
+ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or `forked`. For a wrong option, it is
+`invalid MESSAGE`.
 """
 import asyncio
 import concurrent.futures
@@ -190,7 +191,7 @@ for line in sys.stdin:
         if command == "open":
             servers, key, namespace, *times = arguments
             servers = [urllib.parse.unquote(server) for server in servers.split(",")]
-            key = urllib.parse.unquote(key)
+            key, namespace = (None if text == "-" else urllib.parse.unquote(text) for text in (key, namespace))
             reserve, timeout, patience = (None if time == "None" else float(time) for time in times)
             options = {"reserve": reserve, "timeout": timeout, "patience": patience, "ca_file": authority}
             options["on_demand"] = on_demand
@@ -263,8 +264,8 @@ for line in sys.stdin:
         elif command == "pickle":
             answer = [pickled(last_error)]
         elif command == "close":
-            ids.close()
-            client.close()
+            with ids, client:
+                pass
     except stint_ids.Refused as error:
         answer, last_error = ["refused", error.status, error.type], error
     except stint_ids.Unavailable as error:

@@ -39,6 +39,7 @@ impl Program {
         let number = |text: &str| text.parse::<usize>().expect("it is a number");
         match *command {
             ["open", servers, key, namespace, reserve, timeout, patience] => {
+                let [key, namespace] = [key, namespace].map(|text| text.trim_start_matches('-'));
                 let builder = Ids::builder(servers.split(',').map(decode), decode(key), namespace)
                     .on_demand(std::mem::take(&mut self.on_demand));
                 let mut builder = builder.reserve(time(reserve)).timeout(time(timeout)).patience(time(patience));

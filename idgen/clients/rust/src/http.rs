@@ -31,6 +31,7 @@ static CLIENTS: AtomicUsize = AtomicUsize::new(0);
 const USER_AGENT: &str = concat!("stint-ids-rust/", env!("CARGO_PKG_VERSION"));
 const MISDIRECTED: &str = "the answer is for another namespace: check the proxy";
 const FOREIGN: &str = "the answer isn't Stint's: check the address and the proxy";
+const MISSING_KEY: &str = "the API key is missing or empty";
 const INVALID_KEY: &str = "the API key contains a line break or another character that isn't printable ASCII";
 
 /// Why a request brought no IDs.
@@ -103,12 +104,16 @@ impl Http {
         Ok(Self { agent: config.build().new_agent(), key, tokens })
     }
 
-    /// Refuses a key that can't be sent in a header.
+    /// Refuses a key that is empty, or can't be sent in a header.
     pub(crate) fn check_key(&self) -> Result<(), Problem> {
-        if self.key.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        let detail = if self.key.is_empty() {
+            MISSING_KEY
+        } else if self.key.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
             return Ok(());
-        }
-        Err(Problem { status: 401, kind: "unauthorized".to_owned(), detail: INVALID_KEY.to_owned() })
+        } else {
+            INVALID_KEY
+        };
+        Err(Problem { status: 401, kind: "unauthorized".to_owned(), detail: detail.to_owned() })
     }
 
     /// Ends the requests in progress. All later ones fail.
@@ -191,8 +196,7 @@ impl Http {
     }
 
     fn quote(&self, text: &str) -> String {
-        let masked = if self.key.is_empty() { text.to_owned() } else { text.replace(&self.key, "***") };
-        masked.chars().take(MAX_QUOTED_CHARS).collect()
+        text.replace(&self.key, "***").chars().take(MAX_QUOTED_CHARS).collect()
     }
 }
 

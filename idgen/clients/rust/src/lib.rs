@@ -224,8 +224,11 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// [`Error::Setup`] if a URL or an option is invalid.
+    /// [`Error::Setup`] if a URL or an option is invalid, or the namespace is empty.
     pub fn build(self) -> Result<Ids, Error> {
+        if self.namespace.is_empty() {
+            return Err(Error::Setup("the namespace is missing".to_owned()));
+        }
         let namespace = self.namespace.clone();
         let client = self.build_client()?;
         Ok(Ids { shared: client.namespace(&namespace)?, namespace: namespace.into(), client })

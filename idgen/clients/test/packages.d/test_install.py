@@ -81,9 +81,11 @@ class Python(Package):
         project = project_with_wheel()
         project.copy("use.py")
         project.write("wrong.py", 'import stint_ids\nnumber: str = stint_ids.Ids("", "", "").next()\n')
+        project.write("option.py", 'import stint_ids\nwith stint_ids.Client("", None, timeout="3") as client: pass\n')
         mypy = f"'{TOOLS}/bin/mypy' --strict --python-executable venv/bin/python --cache-dir '{TOOLS}/mypy'"
         errors = project.run(f"{mypy} use.py wrong.py", fails=True)
         self.assertRegex(errors, r'^wrong.py:2: .*expression has type "int".*\nFound 1 error')
+        self.assertRegex(project.run(f"{mypy} option.py", fails=True), r'^option.py:2: .*"timeout".*\nFound 1 error')
 
     def test_it_installs_from_git(self) -> None:
         create_repository()
@@ -235,7 +237,7 @@ class Java(Package):
         project = Project("java")
         project.copy("UseSpring.java")
         # Debian has no Spring Boot, and its Spring can't extend a @Configuration on today's Java.
-        of_boot = r'import .*\.boot\..*|@\w*ConfigurationProperties\(.*\)|@DefaultValue\("\w+"\)'
+        of_boot = r'import .*\.boot\..*|@\w*ConfigurationProperties\(.*\)|@D(efaultValue|urationUnit)\([^)]*\)'
         recipe = re.sub(of_boot, "", block("ids/clients.md", "@Bean"))
         recipe = recipe.replace("@Configuration", "@org.springframework.stereotype.Component")
         project.write("StintConfiguration.java", recipe)
