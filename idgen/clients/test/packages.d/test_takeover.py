@@ -254,6 +254,22 @@ class SQLAlchemy(Takeover):
         self.assertGreaterEqual(id_after("stmt.excluded"), FIRST_ID)
         self.assertEqual(id_after("{'item': stmt.excluded.item}"), 7)
 
+        self.sql(block("ids/orms.md", "CREATE TRIGGER"))
+        with self.assertRaisesRegex(AssertionError, "orders may not get the ID"):
+            id_after("stmt.excluded")
+        self.assertEqual(id_after("{'item': stmt.excluded.item}"), 7)
+
+    def test_the_triggers_refuse_an_unset_or_changed_id_and_let_a_move_work(self) -> None:
+        self.sql("CREATE TABLE orders (id bigserial PRIMARY KEY, item text)")
+        self.sql(block("ids/orms.md", "CREATE TRIGGER"))
+        self.assertEqual(self.insert_as_old_code(), 1)
+        self.sql(f"INSERT INTO orders VALUES ({FIRST_ID}, 'new'); UPDATE orders SET id = id, item = 'paid'")
+        # Like Hibernate's `StatelessSession.upsert` of a new object.
+        merge = "MERGE INTO orders USING (VALUES (0)) AS new (id) ON orders.id = new.id WHEN NOT MATCHED THEN"
+        harmful = [f"{merge} INSERT VALUES (new.id)", "INSERT INTO orders VALUES (-1)", "UPDATE orders SET id = id + 1"]
+        for text in harmful:
+            self.assertRaises(psycopg.errors.CheckViolation, self.sql, text)
+
 
 class ServiceTakeover(Takeover):
     """Both the old and the new code are services with the real ORM, and both run its migration."""
