@@ -621,13 +621,13 @@ func (ids *IDs) request(count, needed int) {
 	}
 	held := slot{cluster: ids.cluster, hasRanges: ids.hasRanges}
 	defer held.release()
-	isOutage := false // All servers have failed, and the pauses are long.
+	isPauseLong := false
 	for held.wait(ids.closing, ids.routes) {
 		began := time.Now()
 		calls, asked, hasCalls := ids.demand(count)
 		// Without this, each tenant that was called during an outage would keep a goroutine. A namespace that has had
 		// ranges goes on, so that its reserve is full again after the outage.
-		mayRest := isOutage && !ids.hasRanges
+		mayRest := !ids.hasRanges && ids.cluster.isOutage(ids.routes, isPauseLong)
 		if !hasCalls && (ids.isOnDemand || mayRest) {
 			ids.finish(count, nil, nil, nil)
 			return
@@ -675,8 +675,7 @@ func (ids *IDs) request(count, needed int) {
 		}
 		next.due = time.Now().Add(retryAfter)
 		pause = min(2*pause, longestPause)
-		isUntried := func(each *route) bool { return each.failure == nil }
-		isOutage = !slices.ContainsFunc(ids.routes, isUntried) && max(pause, retryAfter) >= longestPause
+		isPauseLong = max(pause, retryAfter) >= longestPause
 	}
 }
 
@@ -915,6 +914,26 @@ func (c *cluster) choose(routes []*route, hasRanges bool) *route {
 	return best
 }
 
+// isOutage says whether a refill has asked for long enough, or needn't begin. It can leave silent servers to the
+// requests in progress. Otherwise, each of thousands of tenants would queue for timeouts of its own.
+func (c *cluster) isOutage(routes []*route, isPauseLong bool) bool {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	untried, hasRequests, areUntriedSilent := 0, false, true
+	for _, each := range routes {
+		hasRequests = hasRequests || each.allRequests() > 0
+		if each.failure == nil {
+			untried++
+			areUntriedSilent = areUntriedSilent && each.isSilent()
+		}
+	}
+	areLeftToOthers := hasRequests && areUntriedSilent
+	if untried == len(routes) {
+		return areLeftToOthers
+	}
+	return isPauseLong && (untried == 0 || areLeftToOthers)
+}
+
 func (c *cluster) record(asked *server, hasRanges bool, began time.Time, err error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -1042,7 +1061,9 @@ func (s *server) hasProxy() bool {
 func (s *server) isSilent() bool { return s.unanswered.After(s.answered) }
 
 // isBusy is true if the server has half of the slots. It may have just frozen, so the other half goes elsewhere.
-func (s *server) isBusy() bool { return s.requests[false]+s.requests[true] >= slots/2 }
+func (s *server) isBusy() bool { return s.allRequests() >= slots/2 }
+
+func (s *server) allRequests() int { return s.requests[false] + s.requests[true] }
 
 // reset begins a refill. Failures of earlier ones count only while their pause lasts.
 func (r *route) reset() {

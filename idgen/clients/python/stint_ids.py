@@ -534,6 +534,19 @@ class _Cluster:
             best.requests[has_ranges] += 1
             return best
 
+    def is_outage(self, untried: set[_Server], is_pause_long: bool) -> bool:
+        """Whether a refill has asked for long enough, or needn't begin.
+
+        It can leave silent servers to the requests in progress. Otherwise, each of thousands of tenants would queue
+        for timeouts of its own.
+        """
+        with self.lock:
+            has_requests = any(any(server.requests.values()) for server in self.servers)
+            are_left_to_others = has_requests and all(server.is_silent() for server in untried)
+        if len(untried) == len(self.servers):
+            return are_left_to_others
+        return is_pause_long and (not untried or are_left_to_others)
+
     def record(self, server: _Server, has_ranges: bool, began: float, is_answered: bool, has_ids: bool) -> None:
         with self.lock:
             server.requests[has_ranges] -= 1
@@ -833,9 +846,9 @@ class _Reserved:
         needed = 1 if self.refusal else math.ceil(_REFUSALS / len(refusals))  # Confirming a refusal takes fewer.
         # Failures of earlier refills count only while their pause lasts.
         self.due = {server: due if due > time.monotonic() else 0 for server, due in self.due.items()}
-        untried, is_outage = set(self.due), False  # An outage: all servers have failed, and the pauses are long.
+        untried, is_pause_long = set(self.due), False
         while self.wait_for_slot():
-            if is_outage and self.may_rest():
+            if self.cluster.is_outage(untried, is_pause_long) and self.may_rest():
                 break
             began = time.monotonic()
             calls = self.oldest_calls(count, lambda call: time.monotonic() < call.send_by) if self.is_on_demand else []
@@ -886,7 +899,7 @@ class _Reserved:
                 self.due[server] += max(retry_after, pause * random.uniform(0.5, 1))
                 pause = min(pause * 2, _LONGEST_PAUSE)
             untried.discard(server)
-            is_outage = not untried and max(pause, retry_after) >= _LONGEST_PAUSE
+            is_pause_long = max(pause, retry_after) >= _LONGEST_PAUSE
         if ranges:
             self.ids._witness.renew(answer)
         self.release_slot()

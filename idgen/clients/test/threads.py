@@ -7,6 +7,7 @@ import types
 import unittest
 
 from servers import KEY, Compact, Server, problem
+from tenants import tenants
 
 
 class Threads:
@@ -23,6 +24,18 @@ class Threads:
                     self.assertEqual(self.ask(f"each t.{number}"), "unavailable")
                 self.wait_for(lambda servers=servers: self.are_left_alone(servers))
                 self.assertLess(self.threads(), before + 30)
+
+    def test_tenants_do_not_each_wait_for_timeouts_of_their_own_at_servers_that_hang(self):
+        for other in (self.freeze(), lambda _: (503, "", ("Retry-After", "1"))):
+            servers = [Compact(self.freeze()), Compact(other)]
+            self.open(*servers, timeout=0.5, patience=0.1)
+            self.ask(f"start {tenants(300)}")
+            self.ask("join")
+            self.wait_for(lambda servers=servers: self.are_left_alone(servers))
+            self.assertLess(len(set(servers[0].asked)), 150)
+            servers[0].fault = lambda _: None
+            self.first_success("each t.0")
+            self.ask("close")
 
     def are_left_alone(self, servers):
         before = sum(len(server.asked) for server in servers)

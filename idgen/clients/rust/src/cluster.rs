@@ -66,6 +66,18 @@ impl Cluster {
         Some((index, Target { url: &self.urls[index], must_reconnect: mem::take(&mut best.must_reconnect) }))
     }
 
+    /// Whether a refill has asked for long enough, or needn't begin. It can leave silent servers to the requests in
+    /// progress. Otherwise, each of thousands of tenants would queue for timeouts of its own.
+    pub(crate) fn is_outage(&self, untried: &[usize], is_pause_long: bool) -> bool {
+        let servers = self.lock();
+        let has_requests = servers.iter().any(|server| server.requests_in_progress != [0, 0]);
+        let are_left_to_others = has_requests && untried.iter().all(|&index| servers[index].is_silent());
+        if untried.len() == servers.len() {
+            return are_left_to_others;
+        }
+        is_pause_long && (untried.is_empty() || are_left_to_others)
+    }
+
     pub(crate) fn record(&self, index: usize, has_ranges: bool, began: Instant, failure: Option<&Failure>) {
         let server = &mut self.lock()[index];
         server.requests_in_progress[usize::from(has_ranges)] -= 1;

@@ -75,13 +75,13 @@ impl Refill {
         let mut servers = vec![Server::default(); self.due.len()];
         let mut pause = FIRST_PAUSE;
         let mut slot = None;
-        // Whether all servers have failed, and the pauses are long.
-        let mut is_outage = false;
+        let mut is_pause_long = false;
         loop {
             slot = Some(wait_for_slot(cluster, shared, &self.due, self.has_ranges, slot)?);
             // Without this, each tenant that was called during an outage would keep a thread. A namespace that has had
             // ranges goes on, so that its reserve is full again after the outage.
-            if is_outage && !self.has_ranges && shared.may_rest() {
+            let untried: Vec<_> = (0..servers.len()).filter(|&index| servers[index].failure.is_none()).collect();
+            if !self.has_ranges && cluster.is_outage(&untried, is_pause_long) && shared.may_rest() {
                 return Some(Ok(Vec::new()));
             }
             let began = Instant::now();
@@ -121,11 +121,10 @@ impl Refill {
             };
             cluster.disconnect(index);
             self.due[index] = Some(servers[index].note(target.url, &failure, needed, &mut pause));
-            let is_long = match failure {
+            is_pause_long = match failure {
                 Failure::Temporary { retry_after, .. } => pause.max(retry_after) >= LONGEST_PAUSE,
                 Failure::Refused(_) | Failure::NoAnswer(_) => pause >= LONGEST_PAUSE,
             };
-            is_outage = is_long && servers.iter().all(|server| server.failure.is_some());
             shared.report(servers.iter().filter_map(|server| server.failure.clone()).collect());
             if let Failure::Refused(problem) = failure
                 && servers.iter().all(|server| server.refusals >= needed)
