@@ -12,9 +12,12 @@ class Keys:
     def program_with_proxy(self):
         """Yields the socket of the environment's proxy, which never answers."""
         with socket.create_server(("127.0.0.1", 0)) as proxy:
-            url = f"http://127.0.0.1:{proxy.getsockname()[1]}"
+            port = proxy.getsockname()[1]
+            url = f"http://127.0.0.1:{port}"
             variables = dict.fromkeys(["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy"], url)
             variables |= {"NO_PROXY": "", "no_proxy": "", "NODE_USE_ENV_PROXY": "1", "NODE_NO_WARNINGS": "1"}
+            for_java = (f"-D{scheme}.proxyHost=127.0.0.1 -D{scheme}.proxyPort={port}" for scheme in ("http", "https"))
+            variables["JAVA_TOOL_OPTIONS"] = " ".join(for_java)
             # Go uses no proxy for a loopback address, so the server needs a name.
             with self.program_with_hosts(["127.0.0.1"], **variables):
                 yield proxy
@@ -31,7 +34,7 @@ class Keys:
 
 
 class ProxyForHttps:
-    """For languages in which the client obeys `HTTPS_PROXY`."""
+    """For languages in which the client uses a proxy for HTTPS."""
 
     def test_https_goes_through_the_proxy_and_times_out_if_that_is_silent(self):
         with self.program_with_proxy() as proxy:

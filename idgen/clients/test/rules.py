@@ -422,7 +422,7 @@ class JavaScript(
 
 class Java(
     JavaFutures, Rules, EmptyAddresses, JavaOptions, JavaReserves, JavaExhaustion, Serializing, SharingThreads,
-    BackgroundRefills, unittest.TestCase,
+    BackgroundRefills, ProxyForHttps, unittest.TestCase,
 ):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
