@@ -81,6 +81,7 @@ public class Program {
         case "async" -> startAsync(line[1].split(","), line.length > 2);
         case "abandon" -> abandon(line[1], Integer.parseInt(line[2]));
         case "chain" -> chain(Integer.parseInt(line[1]));
+        case "overtake" -> overtake(Integer.parseInt(line[1]));
         case "pinned" -> pinned(Integer.parseInt(line[1]));
         case "cancel" -> String.valueOf(FUTURES.remove(0).cancel(false));
         case "runs" -> runs(Integer.parseInt(line[1]));
@@ -166,6 +167,20 @@ public class Program {
       sums.add(calls.get(i).thenApply(id -> id + following.join()).orTimeout(20, TimeUnit.SECONDS));
     }
     return String.join(" ", sums.stream().map(sum -> sum.handle(Program::shown).join()).toList());
+  }
+
+  /** Ends futures whose IDs have arrived, while blocked callbacks keep them in the queue. */
+  private static String overtake(int count) {
+    var gate = new CompletableFuture<Void>();
+    var calls = Stream.generate(ids::nextAsync).limit(count).toList();
+    calls.forEach(call -> call.thenRun(gate::join)); // If this thread ran one, it would hang.
+    ids.next(); // It is served after all the futures.
+    for (int i = 0; i < count; i++) {
+      if (i % 2 == 0) calls.get(i).complete(-1L);
+      else calls.get(i).completeExceptionally(new IllegalStateException());
+    }
+    gate.complete(null);
+    return String.join(" ", calls.stream().map(call -> call.handle(Program::shown).join()).toList());
   }
 
   /** In Java 21, a virtual thread keeps its carrier while it is in `computeIfAbsent`. */

@@ -155,6 +155,10 @@ class JavaFutures:
         self.open(Slow())
         self.assertEqual(self.ask("chain 20").split(), [str(number + number + 1) for number in range(1, 20)])
 
+    def test_a_future_that_is_ended_after_its_id_has_arrived_gets_that_id(self) -> None:
+        self.open(Slow())
+        self.assertEqual(self.ask("overtake 99").split(), [str(number) for number in range(1, 100)])
+
     def test_virtual_threads_that_hold_all_carriers_get_their_ids(self) -> None:
         self.open(Slow(), patience=10)
         self.assertEqual(set(self.ask("pinned 64").split()), {str(number) for number in range(1, 65)})

@@ -19,6 +19,8 @@ It reads commands from stdin and answers each with a line:
                                                            class. With `nested`, a callback calls `next` (only Java)
     chain COUNT                                            the sums of neighbours among so many futures, each from a
                                                            callback that waits for the later one (only Java)
+    overtake COUNT                                         the results of so many futures, which are ended after their
+                                                           IDs have arrived (only Java)
     pinned COUNT                                           the IDs of so many pinned virtual threads (only Java)
     cancel                                                 whether it cancelled the oldest of these calls (only Java)
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
