@@ -43,6 +43,7 @@ const MAX_RECENT = 64; // sets of tokens that a process keeps, even if no client
 const TOKEN = /^[ \t]*([A-Za-z0-9_-]{1,120})[ \t]*$/;
 const SERVER = /^https?:\/\/(?!\/|.*:\/\/)[^\s,@?#]+$/i; // one address, without a password or a query
 const CLUSTER = Symbol('cluster'); // the option with which a `Client` passes on what its namespaces share
+const LISTENERS = new WeakMap(); // by signal
 const MISDIRECTED = 'the answer is for another namespace: check the proxy';
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const MISSING_KEY = 'the API key is missing or empty';
@@ -332,7 +333,7 @@ export class Ids {
    * @returns {Promise<Big extends true ? bigint : number>}
    */
   async next(options) {
-    const id = this.#takeFor(options) ?? (await this.#wait(options?.signal));
+    const id = this.#takeFor(options) ?? (await this.#wait(options));
     if (this.#options.bigint) return BigInt(id);
     if (id <= Number.MAX_SAFE_INTEGER) return Number(id);
     return failLater(
@@ -348,7 +349,7 @@ export class Ids {
    * @returns {Promise<string>}
    */
   async text(prefix, options) {
-    const id = this.#takeFor(options) ?? (await this.#wait(options?.signal));
+    const id = this.#takeFor(options) ?? (await this.#wait(options));
     const digits = BigInt(id).toString(32).padStart(13, '0');
     return `${prefix}_${digits.replace(/./g, (digit) => DIGITS[parseInt(digit, 32)])}`;
   }
@@ -374,11 +375,10 @@ export class Ids {
     this.#wakeCalls();
   }
 
-  /** Returns a reserved ID, unless there is none or the call is aborted. */
+  /** Returns a reserved ID, unless there is none or the call must fail. */
   #takeFor(options) {
-    if (options === undefined) return this.#take();
-    if (options?.aborted !== undefined) throw new TypeError('pass the signal in an object, as in next({ signal })');
-    return options?.signal?.aborted ? undefined : this.#take();
+    const mustFail = options !== undefined && (hasWrongSignal(options) || options?.signal?.aborted);
+    return mustFail ? undefined : this.#take();
   }
 
   /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
@@ -409,7 +409,9 @@ export class Ids {
   }
 
   /** Waits for an ID. If IDs can't be reserved, a request that begins after this call brings it. */
-  async #wait(signal) {
+  async #wait(options) {
+    if (hasWrongSignal(options)) return failLater(new TypeError('pass an AbortSignal as in next({ signal })'));
+    const signal = options?.signal;
     let now = performance.now();
     const deadline = now + this.#options.patience;
     // A number that is requested after `sendBy` would probably arrive after the call has given up, and be lost.
@@ -418,7 +420,7 @@ export class Ids {
       this.#calls.delete(call);
       call.wake?.();
     };
-    signal?.addEventListener('abort', leave);
+    const stopListening = signal && listen(signal, leave);
     this.#calls.add(call);
     try {
       while (call.id === undefined) {
@@ -439,7 +441,7 @@ export class Ids {
       return failLater(error);
     } finally {
       this.#calls.delete(call);
-      signal?.removeEventListener('abort', leave);
+      if (signal) stopListening();
     }
   }
 
@@ -781,6 +783,31 @@ function checkOptions(options) {
     if (name === 'caFile' && typeof value === 'number') throw new TypeError('caFile must be the name of a file');
   }
   if (options.timeout === 0) throw new TypeError('timeout is 0, so no request could succeed');
+}
+
+/** A bare signal would otherwise be ignored, and the call could never be cancelled. */
+function hasWrongSignal(options) {
+  return options?.aborted !== undefined || (Boolean(options?.signal) && options.signal.aborted === undefined);
+}
+
+/**
+ * Calls `listener` when the signal aborts. Returns a function that undoes this. All calls share one real listener,
+ * because adding thousands to a signal takes quadratic time.
+ */
+function listen(signal, listener) {
+  if (!LISTENERS.has(signal)) LISTENERS.set(signal, new Set());
+  const listeners = LISTENERS.get(signal);
+  listeners.add(listener);
+  signal.addEventListener('abort', callListeners);
+  return () => {
+    listeners.delete(listener);
+    // A listener keeps a signal of `AbortSignal.any` in memory.
+    if (listeners.size === 0) signal.removeEventListener('abort', callListeners);
+  };
+}
+
+function callListeners({ target }) {
+  for (const listener of LISTENERS.get(target)) listener();
 }
 
 /**

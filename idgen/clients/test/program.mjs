@@ -1,5 +1,6 @@
 // The test program of the JavaScript client. See program.py.
 import { randomUUID } from 'node:crypto';
+import { getEventListeners } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { setImmediate } from 'node:timers/promises';
@@ -46,11 +47,13 @@ const commands = {
     return 'ok';
   },
   async abandon(namespace, count) {
-    const options = () => ({ signal: AbortSignal.timeout(50) });
+    const signal = AbortSignal.timeout(50);
     const calls = Array.from({ length: count }, (_, place) =>
-      place % 2 ? client.next(namespace, options()) : client.text(namespace, 'ord', options()),
+      place % 2 ? client.next(namespace, { signal }) : client.text(namespace, 'ord', { signal }),
     );
+    if (getEventListeners(signal, 'abort').length > 1) return 'a listener for each call';
     const results = await Promise.allSettled(calls);
+    if (getEventListeners(signal, 'abort').length > 0) return 'a listener has stayed';
     return results.every(({ reason }) => reason?.name === 'TimeoutError') ? 'ok' : 'not aborted';
   },
   aborted(form) {
@@ -128,6 +131,7 @@ const commands = {
   },
   async yields() {
     const calls = [() => withNumbers.next(), () => ids.text('ord'), () => client.next('orders')];
+    calls.push(() => ids.next(AbortSignal.abort()));
     for (const call of calls) {
       let hasYielded = false;
       setImmediate().then(() => {
