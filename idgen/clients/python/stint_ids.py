@@ -210,8 +210,12 @@ class Ids:
         # Sentry and Django's debug page show the variables of each frame that an exception has passed.
         self._key = "" if key is None else key
         del key
-        urls = [servers] if isinstance(servers, str) else servers
-        self._servers = [_server_url(number, url) for number, url in enumerate(urls, 1)]
+        urls = _server_urls(servers)
+        del servers  # An invalid address may contain a password.
+        if None in urls:
+            form = "a URL such as http://node-1:8080, without a user, a password or a query"
+            raise ValueError(f"server number {urls.index(None) + 1} must be {form}")
+        self._servers = [url for url in urls if url]
         if not self._servers:
             raise ValueError("there must be at least one server")
         if not isinstance(self._key, str):
@@ -321,10 +325,11 @@ class Client:
     """Issues the IDs of any number of namespaces, such as one for each tenant. It takes the options of `Ids`."""
 
     def __init__(self, servers: str | Iterable[str], key: str | None, **options: Unpack[_Options]) -> None:
-        self._key = key  # As in `Ids`, no variable may hold it when an exception is raised.
-        del key
-        self._template = Ids(servers, self._key, "template", **options)  # It has the settings, and issues nothing.
-        del self._key
+        # As in `Ids`, no variable may hold a secret when an exception is raised.
+        self._secrets = servers, key
+        del servers, key
+        self._template = Ids(*self._secrets, "template", **options)  # It has the settings, and issues nothing.
+        del self._secrets
         self._by_name: dict[str, Ids] = _NotCopied()
 
     def next(self, namespace: str) -> int:
@@ -1093,17 +1098,19 @@ def _seconds(name: str, value: object) -> float:
     return seconds
 
 
-def _server_url(number: int, text: object) -> urllib.parse.SplitResult:
-    # The message doesn't quote the text, which may contain a password.
-    message = f"server number {number} must be a URL such as http://node-1:8080, without a user, a password or a query"
-    if not isinstance(text, str):
-        raise TypeError(message)
-    if _SERVER.fullmatch(text.strip()):
+def _server_urls(servers: str | Iterable[str]) -> list[urllib.parse.SplitResult | None]:
+    """An invalid address becomes None."""
+    is_one = isinstance(servers, str) or not isinstance(servers, Iterable)
+    return [_server_url(text) for text in ([servers] if is_one else servers)]
+
+
+def _server_url(text: object) -> urllib.parse.SplitResult | None:
+    if isinstance(text, str) and _SERVER.fullmatch(text.strip()):
         with contextlib.suppress(ValueError):  # for a wrong port or IPv6 address
             url = urllib.parse.urlsplit(text.strip())
             if url.hostname and url.port != 0:
                 return url
-    raise ValueError(message)
+    return None
 
 
 def _read_authorities(path: str | os.PathLike[str]) -> str:

@@ -80,6 +80,7 @@ class PythonKeys:
             calls = [Ids(url, key, "orders", patience=0.05).next, Ids(url, key + "\\0", "orders").next]
             for create in (functools.partial(Ids, namespace="orders"), Client):
                 calls += [functools.partial(create, [url, ""], key), functools.partial(create, url, key.encode())]
+                calls += [functools.partial(create, key, url), functools.partial(create, f"http://user:{{key}}@a", "")]
                 for wrong in ("timeout", "ca_file", "misspelled"):
                     calls.append(functools.partial(create, url, key, **{{wrong: "wrong"}}))
             for call in calls:
