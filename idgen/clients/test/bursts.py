@@ -160,7 +160,7 @@ class JavaFutures:
         self.assertEqual(self.ask("overtake 99").split(), [str(number) for number in range(1, 100)])
 
     def test_virtual_threads_that_hold_all_carriers_get_their_ids(self) -> None:
-        self.open(Slow(), patience=10)
+        self.open(Slow())
         self.assertEqual(set(self.ask("pinned 64").split()), {str(number) for number in range(1, 65)})
 
     def test_a_future_fails_like_next(self) -> None:

@@ -43,7 +43,7 @@ class Connections:
 
     def test_an_intermediate_authority_can_be_trusted(self) -> None:
         server = self.tls_server(is_intermediate=True)
-        self.open_trusting(server, server, patience=5)
+        self.open_trusting(server, server)
         self.assertEqual(self.ask("runs 1"), "1-1")
 
     def test_compact_numbers_share_a_tls_connection_and_none_is_lost_when_the_server_closes_it(self) -> None:
@@ -79,7 +79,7 @@ class Connections:
             ):
                 if not isinstance(self, JavaScriptConnections):  # which must also work without `caFile`
                     self.ask(f"trust {urllib.parse.quote(str(authority))}")
-                self.open_on_demand(nginx, timeout=3, patience=15)
+                self.open_on_demand(nginx, timeout=3)
                 self.each("a")
                 first.fault = fault
                 self.each("a")

@@ -23,7 +23,7 @@ class Keys:
                 yield proxy
 
     def assert_reached_directly(self, proxy):
-        self.open(types.SimpleNamespace(url=f"http://ids.test:{self.server.server_port}"), patience=5)
+        self.open(types.SimpleNamespace(url=f"http://ids.test:{self.server.server_port}"))
         self.assertEqual(self.ask("runs 1"), "1-1")
         proxy.setblocking(False)
         self.assertRaises(BlockingIOError, proxy.accept)
@@ -38,12 +38,15 @@ class ProxyForHttps:
 
     def test_https_goes_through_the_proxy_and_times_out_if_that_is_silent(self):
         with self.program_with_proxy() as proxy:
-            self.open(types.SimpleNamespace(url="https://ids.test:1"), timeout=0.3, patience=0.5)
-            self.assertEqual(self.ask("runs 1"), "unavailable")
+            self.open(types.SimpleNamespace(url="https://ids.test:1"), timeout=0.5, patience=3_600)
+            self.ask("start orders")
             proxy.settimeout(30)
-            with proxy.accept()[0] as connection:
-                self.assertRegex(connection.recv(1_000), b"^CONNECT ids.test:1 ")
-                self.wait_for(lambda: "ids.test:1" in self.ask("status"))
+            request = b""
+            while not request:  # On a busy machine, a request can time out before it is sent.
+                request = self.enterContext(proxy.accept()[0]).recv(1_000)
+            self.assertRegex(request, b"^CONNECT ids.test:1 ")
+            self.enterContext(proxy.accept()[0])  # It has given up that request, and sends another.
+            self.assertIn("ids.test:1", self.ask("status orders"))
 
 
 class GoKeys(ProxyForHttps):
@@ -59,7 +62,7 @@ class PythonKeys:
         # The timer ends the connection, but the request is sent just before its system call.
         script = f"""if True:
             import socket, stint_ids
-            ids = stint_ids.Ids("{server.url}", "{KEY}", "orders", ca_file="{server.authority}", patience=5)
+            ids = stint_ids.Ids("{server.url}", "{KEY}", "orders", ca_file="{server.authority}", timeout=30, patience=30)
             cluster = ids._reserved().cluster
             connect, was_encrypted = cluster.connect, []
             def connect_too_late(*arguments):

@@ -83,7 +83,7 @@ class BackgroundRefills:
     """For languages in which a refill goes on without calls."""
 
     def test_a_namespace_that_has_had_ranges_refills_after_an_outage_without_a_call(self):
-        self.open(patience=5)
+        self.open()
         self.ask("runs 1")
         self.server.answer = lambda _: (503, "", ("Retry-After", "1"))
         self.ask("runs 60")
