@@ -186,6 +186,8 @@ async fn a_pushed_snapshot_that_can_not_be_read_is_refused_and_nothing_is_replac
     let shortener = cluster.serve(1, &[]).await;
     create_orders(&shortener.client()).await;
     draw(&shortener.client(), 10).await;
+    // A running node fetches its next block in the background, which would change the status.
+    assert_eq!(shortener.terminate().await, Some(0));
     let before = cluster.status().await.unwrap();
     for node_id in 1..=3 {
         let caller = Caller::to(&cluster, node_id).await;
@@ -203,7 +205,8 @@ async fn a_pushed_snapshot_that_can_not_be_read_is_refused_and_nothing_is_replac
     let after = cluster.status().await.unwrap();
     assert_eq!(before["namespaces"], after["namespaces"]);
     assert!(after["term"].as_u64().unwrap() < 1_000, "the vote in the refused message has no effect: {after}");
-    draw(&shortener.client(), 10_000).await;
+    let successor = cluster.serve(2, &[]).await;
+    draw(&successor.client(), 10_000).await;
 }
 
 #[tokio::test]
