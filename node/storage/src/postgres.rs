@@ -30,7 +30,6 @@ mod witness;
 use std::future::Future;
 use std::sync::Arc;
 
-use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::links::alias::Alias;
@@ -42,10 +41,12 @@ use self::connection::{PoolerError, is_broken, is_pooler_error, was_rolled_back}
 pub use self::intake::{Intake, Record};
 use self::lookups::Lookups;
 pub use self::migration::{MigrateError, MigrateReport, migrate, migrate_primary};
-pub use self::schema::{SchemaError, check_schema};
+pub use self::schema::SchemaError;
 use self::servers::Servers;
 use crate::Stores;
 
+/// A connection of a pool, to which it returns when it is dropped.
+type Connection = sqlx::pool::PoolConnection<Postgres>;
 type PgTransaction = Transaction<'static, Postgres>;
 
 /// Links and keys in Postgres.
@@ -73,7 +74,7 @@ impl PgStore {
     }
 
     /// Runs `work` on the primary, and retries if the connection breaks. So `work` must be idempotent.
-    async fn run_repeatable<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
+    async fn run_repeatable<T, F>(&self, operation: &'static str, work: impl Fn(Connection) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {
@@ -81,7 +82,7 @@ impl PgStore {
     }
 
     /// Runs `work`, which must not take effect twice, on the primary. Repeats it only if it certainly had no effect.
-    async fn run_unrepeatable<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
+    async fn run_unrepeatable<T, F>(&self, operation: &'static str, work: impl Fn(Connection) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {

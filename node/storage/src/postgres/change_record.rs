@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use stint_model::links::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
 use stint_model::ports::store_error::StoreError;
 
+use super::Connection;
 use super::{PgStore, failed};
 use crate::columns::key;
 
@@ -36,13 +37,14 @@ impl ChangeFeed for PgStore {
     async fn beginning(&self) -> Result<FeedPosition, StoreError> {
         let primary = self.servers.primary()?;
         let finding = async {
+            let mut db = primary.pool.acquire().await?;
             loop {
                 let find = sqlx::query_scalar("SELECT min(seq) - 1 FROM changes");
-                let found: Option<i64> = find.fetch_one(&primary.pool).await?;
+                let found: Option<i64> = find.fetch_one(&mut *db).await?;
                 if let Some(seq) = found {
                     return Ok(FeedPosition { timeline: primary.timeline, seq });
                 }
-                sqlx::raw_sql(BEGIN).execute(&primary.pool).await?;
+                sqlx::raw_sql(BEGIN).execute(&mut *db).await?;
             }
         };
         self.servers.run_on(&primary, finding).await.map_err(failed("find the oldest change"))
@@ -51,7 +53,8 @@ impl ChangeFeed for PgStore {
     async fn read(&self, after: i64, missing: &[i64], limit: usize) -> Result<ChangePage, StoreError> {
         let primary = self.servers.primary()?;
         let query = sqlx::query_as(READ).bind(after).bind(missing).bind(i64::try_from(limit).unwrap_or(i64::MAX));
-        let rows: Result<Vec<(i64, i64, i32)>, _> = self.servers.run_on(&primary, query.fetch_all(&primary.pool)).await;
+        let reading = async { query.fetch_all(&mut *primary.pool.acquire().await?).await };
+        let rows: Result<Vec<(i64, i64, i32)>, _> = self.servers.run_on(&primary, reading).await;
         let changes = rows
             .map_err(failed("read changes"))?
             .into_iter()
@@ -68,7 +71,7 @@ impl ChangeFeed for PgStore {
     }
 
     async fn forget_old_changes(&self) -> Result<u64, StoreError> {
-        let forget = |pool| async move { sqlx::query(FORGET).execute(&pool).await };
+        let forget = |mut db: Connection| async move { sqlx::query(FORGET).execute(&mut *db).await };
         Ok(self.run_repeatable("forget old changes", forget).await?.rows_affected())
     }
 }

@@ -13,8 +13,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use sqlx::pool::PoolConnection;
-use sqlx::{PgPool, Postgres, Transaction};
+use sqlx::{Connection as _, Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::links::ports::click_store::{
     ClickStore, ClickTotals, HistoryQuery, Reset, ResetProgress, Salt, SumsOf, Sweep,
@@ -27,6 +26,7 @@ use stint_model::links::statistics::tally::History;
 use stint_model::ports::store_error::StoreError;
 use stint_model::values::timestamp::UnixMs;
 
+use super::Connection;
 use super::connection::was_rolled_back;
 use super::failed;
 use super::servers::Servers;
@@ -42,8 +42,6 @@ use crate::columns::key;
 /// this plan while the table grows.
 const LOCK: &str = "SELECT set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)
                     FROM click_turn FOR UPDATE";
-
-type Connection = PoolConnection<Postgres>;
 
 /// Counts clicks in Postgres.
 #[derive(Debug)]
@@ -65,18 +63,18 @@ impl PgClickStore {
     {
         let work = &work;
         if let Some(replica) = self.servers.replica() {
-            let reading = async { work(self.servers.acquire(&replica).await?).await };
+            let reading = async { work(replica.acquire().await?).await };
             let answer = within(self.servers.replica_time_limit(), reading).await;
             self.servers.note_replica_read(answer.as_ref().err());
             if let Ok(found) = answer {
                 return Ok(found);
             }
         }
-        self.servers.read(operation, |pool| async move { work(pool.acquire().await?).await }).await
+        self.servers.read(operation, work).await
     }
 
     /// Writes on the primary. Repeats this if Postgres has rolled it back, for example after a deadlock.
-    async fn write<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
+    async fn write<T, F>(&self, operation: &'static str, work: impl Fn(Connection) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {
@@ -123,9 +121,9 @@ impl ClickStore for PgClickStore {
     async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError> {
         let add_up = |mut db: Connection| async move { sums::add_up(&mut *db, of, links, day).await };
         let Some((stamp, sum)) = &self.read("add up a day of a tag", add_up).await? else { return Ok(()) };
-        let save = |pool: PgPool| async move {
+        let save = |mut db: Connection| async move {
             let save = sqlx::query(sums::SAVE).bind(of.0).bind(stamp).bind(day.0);
-            save.bind(&sum.links).bind(&sum.whole).bind(&sum.quarters).execute(&pool).await.map(drop)
+            save.bind(&sum.links).bind(&sum.whole).bind(&sum.quarters).execute(&mut *db).await.map(drop)
         };
         self.write("store the sum of a tag", save).await
     }
@@ -150,8 +148,8 @@ impl ClickStore for PgClickStore {
     }
 
     async fn reset(&self, reset: &Reset) -> Result<ResetProgress, StoreError> {
-        let begin = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
+        let begin = |mut db: Connection| async move {
+            let mut transaction = db.begin().await?;
             reset::record(&mut *transaction, reset).await?;
             lock_statistics(&mut transaction).await?;
             let progress = reset::first_step(&mut *transaction, Subject::link(reset.link)).await?;
@@ -161,8 +159,8 @@ impl ClickStore for PgClickStore {
     }
 
     async fn continue_reset(&self, link: Key) -> Result<ResetProgress, StoreError> {
-        let step = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
+        let step = |mut db: Connection| async move {
+            let mut transaction = db.begin().await?;
             let lock = sqlx::query("SELECT FROM unfinished_resets WHERE key = $1 FOR UPDATE").bind(link.get());
             let mut progress = ResetProgress::Finished;
             if lock.fetch_optional(&mut *transaction).await?.is_some() {
@@ -179,23 +177,24 @@ impl ClickStore for PgClickStore {
         let find = "WITH free AS (SELECT key FROM unfinished_resets FOR SHARE SKIP LOCKED)
                     SELECT key FROM free WHERE (SELECT count(*) FROM free) = (SELECT count(*) FROM unfinished_resets)
                     ORDER BY random() LIMIT 1";
-        let find = |pool: PgPool| async move { sqlx::query_scalar(find).fetch_optional(&pool).await };
+        let find = |mut db: Connection| async move { sqlx::query_scalar(find).fetch_optional(&mut *db).await };
         self.servers.read("look for unfinished resets", find).await?.map(key).transpose()
     }
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
         let primary = self.servers.writable_primary()?;
         let reading = async {
-            sqlx::query("DELETE FROM visitor_salts WHERE day < $1").bind(day.0).execute(&primary.pool).await?;
+            let mut db = primary.pool.acquire().await?;
+            sqlx::query("DELETE FROM visitor_salts WHERE day < $1").bind(day.0).execute(&mut *db).await?;
             let mut salts = proposed;
             for (day, salt) in (day.0..).zip(&mut salts) {
                 // If two nodes do this at the same time, both get the salt of the first.
                 let propose =
                     sqlx::query("INSERT INTO visitor_salts (day, salt) VALUES ($1, $2) ON CONFLICT (day) DO NOTHING");
-                propose.bind(day).bind(salt.to_vec()).execute(&primary.pool).await?;
+                propose.bind(day).bind(salt.to_vec()).execute(&mut *db).await?;
                 let find = sqlx::query_scalar("SELECT salt FROM visitor_salts WHERE day = $1").bind(day);
                 // A node whose clock is ahead may have deleted the day again.
-                let Some::<Vec<u8>>(stored) = find.fetch_optional(&primary.pool).await? else { continue };
+                let Some::<Vec<u8>>(stored) = find.fetch_optional(&mut *db).await? else { continue };
                 *salt = Salt::try_from(stored).map_err(|_| sqlx::Error::Decode("a salt has 16 bytes".into()))?;
             }
             Ok(salts)
@@ -208,13 +207,14 @@ impl ClickStore for PgClickStore {
         let find = "SELECT (SELECT value FROM settings WHERE name = $1), (SELECT value FROM settings WHERE name = $2),
                            (SELECT -max(-day) FROM click_days), (SELECT -max(-quarter) FROM click_quarters)";
         let primary = self.servers.primary()?;
-        let find = sqlx::query_as(find).bind(SETTINGS[0]).bind(SETTINGS[1]).fetch_one(&primary.pool);
+        let find = sqlx::query_as(find).bind(SETTINGS[0]).bind(SETTINGS[1]);
+        let find = async { find.fetch_one(&mut *primary.pool.acquire().await?).await };
         self.servers.run_on(&primary, find).await.map(retention::decode).map_err(failed("read the retention"))
     }
 
     async fn remember_retention(&self, setting: &str, days: u16) -> Result<(), StoreError> {
-        let remember = |pool: PgPool| async move {
-            sqlx::query(retention::REMEMBER).bind(setting).bind(days.to_string()).execute(&pool).await.map(drop)
+        let remember = |mut db: Connection| async move {
+            sqlx::query(retention::REMEMBER).bind(setting).bind(days.to_string()).execute(&mut *db).await.map(drop)
         };
         self.write("remember the retention", remember).await
     }

@@ -16,8 +16,8 @@ pub(super) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for an answer. The server stops a statement before that, so this limit is only reached if the
 /// server is cut off or hangs, or if a commit waits for a standby.
 pub(super) const ANSWERED_WITHIN: Duration = STATEMENT_TIMEOUT.saturating_add(Duration::from_secs(1));
-/// How long a request waits for a free connection. After that, its client has probably given up.
-const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a login may take. It goes on in the background when its caller stops waiting.
+pub(super) const LOGIN_LIMIT: Duration = Duration::from_secs(10);
 /// How long a connection may be used. Replacing connections spreads them over all servers that a host name resolves to.
 const LARGEST_AGE: Duration = Duration::from_mins(30);
 
@@ -62,7 +62,9 @@ pub(super) struct PoolerError(#[source] pub(super) sqlx::Error);
 pub(super) fn pool_options(largest: u32) -> PgPoolOptions {
     PgPoolOptions::new()
         .max_connections(largest)
-        .acquire_timeout(ACQUIRE_TIMEOUT)
+        .acquire_timeout(LOGIN_LIMIT)
+        // The callers report their own timeouts.
+        .acquire_slow_threshold(LOGIN_LIMIT)
         .max_lifetime(LARGEST_AGE)
         // A ping would take a round trip before each statement. Instead, the statement is repeated if its connection is
         // dead.

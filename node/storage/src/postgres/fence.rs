@@ -6,12 +6,12 @@
 //! lost, so its mark starts with the same jump.
 
 use async_trait::async_trait;
-use sqlx::postgres::PgPool;
 use stint_idgen::{IdRange, Lane};
 use stint_model::ids::ports::block_store::BlockStore;
 use stint_model::ids::ports::fence_store::{FenceStore, LaneMark};
 use stint_model::ports::store_error::StoreError;
 
+use super::Connection;
 use super::PgStore;
 use super::servers::JUMP;
 
@@ -34,18 +34,18 @@ const TAKE: &str = "UPDATE lanes SET mark = mark + $3 WHERE lane = $1 AND source
 #[async_trait]
 impl FenceStore for PgStore {
     async fn claim_code_key(&self, fingerprint: &str) -> Result<String, StoreError> {
-        let claim = |pool: PgPool| async move {
+        let claim = |mut db: Connection| async move {
             let claim = "INSERT INTO settings (name, value) VALUES ('code_key', $1)
                          ON CONFLICT (name) DO UPDATE SET value = settings.value RETURNING value";
-            sqlx::query_scalar(claim).bind(fingerprint).fetch_one(&pool).await
+            sqlx::query_scalar(claim).bind(fingerprint).fetch_one(&mut *db).await
         };
         self.run_repeatable("claim the code key", claim).await
     }
 
     async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError> {
-        let find = |pool: PgPool| async move {
+        let find = |mut db: Connection| async move {
             let find = sqlx::query_as("SELECT source, mark FROM lanes WHERE lane = $1");
-            find.bind(number(lane)).fetch_optional(&pool).await
+            find.bind(number(lane)).fetch_optional(&mut *db).await
         };
         self.servers.read("read an ID lane", find).await?.map(lane_mark).transpose()
     }
@@ -53,26 +53,26 @@ impl FenceStore for PgStore {
     async fn claim_lane(&self, lane: Lane, source: &str) -> Result<LaneMark, StoreError> {
         let timeline = self.servers.primary()?.timeline;
         let timeline = i32::try_from(timeline).map_err(|_| StoreError::Corrupt { what: "a timeline past 2^31" })?;
-        let claim = |pool: PgPool| async move {
+        let claim = |mut db: Connection| async move {
             let claim = sqlx::query_as(CLAIM).bind(number(lane)).bind(source).bind(timeline).bind(JUMP);
-            claim.fetch_one(&pool).await
+            claim.fetch_one(&mut *db).await
         };
         lane_mark(self.run_repeatable("claim an ID lane", claim).await?)
     }
 
     async fn replace_lane_source(&self, lane: Lane, source: &str) -> Result<(), StoreError> {
-        let replace = |pool: PgPool| async move {
+        let replace = |mut db: Connection| async move {
             let replace = sqlx::query("UPDATE lanes SET source = $2 WHERE lane = $1");
-            replace.bind(number(lane)).bind(source).execute(&pool).await
+            replace.bind(number(lane)).bind(source).execute(&mut *db).await
         };
         self.run_repeatable("replace a lane's source", replace).await.map(drop)
     }
 
     async fn raise_mark(&self, lane: Lane, source: &str, mark: u64) -> Result<bool, StoreError> {
         let mark = counter(mark)?;
-        let raise = |pool: PgPool| async move {
+        let raise = |mut db: Connection| async move {
             let raise = "UPDATE lanes SET mark = greatest(mark, $3) WHERE lane = $1 AND source = $2";
-            sqlx::query(raise).bind(number(lane)).bind(source).bind(mark).execute(&pool).await
+            sqlx::query(raise).bind(number(lane)).bind(source).bind(mark).execute(&mut *db).await
         };
         Ok(self.run_repeatable("raise a lane's mark", raise).await?.rows_affected() == 1)
     }
@@ -84,16 +84,16 @@ impl FenceStore for PgStore {
 impl BlockStore for PgStore {
     async fn fence_block(&self, lane: Lane, source: &str, block: IdRange) -> Result<bool, StoreError> {
         let (start, end) = (counter(block.start())?, counter(block.end())?);
-        let fence = |pool: PgPool| async move {
-            sqlx::query(FENCE).bind(number(lane)).bind(source).bind(start).bind(end).execute(&pool).await
+        let fence = |mut db: Connection| async move {
+            sqlx::query(FENCE).bind(number(lane)).bind(source).bind(start).bind(end).execute(&mut *db).await
         };
         Ok(self.run_repeatable("record a block of IDs", fence).await?.rows_affected() == 1)
     }
 
     async fn take_block(&self, lane: Lane, source: &str, want: u64) -> Result<Option<IdRange>, StoreError> {
         let want = counter(want.max(1))?;
-        let take = |pool: PgPool| async move {
-            sqlx::query_scalar(TAKE).bind(number(lane)).bind(source).bind(want).fetch_optional(&pool).await
+        let take = |mut db: Connection| async move {
+            sqlx::query_scalar(TAKE).bind(number(lane)).bind(source).bind(want).fetch_optional(&mut *db).await
         };
         let end: Option<i64> = self.run_repeatable("take a block of IDs", take).await?;
         let block = |end: i64| {

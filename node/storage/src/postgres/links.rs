@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::future::Future;
 
 use async_trait::async_trait;
-use sqlx::postgres::PgPool;
+use sqlx::Connection as _;
 use stint_idgen::Key;
 use stint_model::access::OwnerId;
 use stint_model::links::alias::Alias;
@@ -18,6 +18,7 @@ use stint_model::links::short_domain::on_domain::OnDomain;
 use stint_model::ports::store_error::StoreError;
 use stint_model::values::timestamp::UnixMs;
 
+use super::Connection;
 use super::connection::ANSWERED_WITHIN;
 use super::row::{self, owner_id, select_page};
 use super::statements::within;
@@ -43,10 +44,10 @@ impl LinkStore for PgStore {
         idempotency_keys: Vec<String>,
     ) -> Result<Vec<EarlierRequest>, StoreError> {
         let (operation, wanted) = ("find idempotency keys", &idempotency_keys);
-        let find = |pool: PgPool| async move {
+        let find = |mut db: Connection| async move {
             let find = "SELECT idempotency_key, request_hash, link_key, created FROM idempotency
                         WHERE owner_id = $1 AND idempotency_key = ANY($2)";
-            sqlx::query_as(find).bind(owner_id(owner)).bind(wanted).fetch_all(&pool).await
+            sqlx::query_as(find).bind(owner_id(owner)).bind(wanted).fetch_all(&mut *db).await
         };
         let found: Vec<(String, Vec<u8>, i64, bool)> = self.servers.read(operation, find).await?;
         if !found.is_empty() {
@@ -74,7 +75,7 @@ impl LinkStore for PgStore {
 
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError> {
         let query = &query;
-        self.read_anywhere("list links", |pool| list(pool, query)).await
+        self.read_anywhere("list links", |db| list(db, query)).await
     }
 
     async fn edit_as(&self, by: Editor, key: Key, edit: Edit) -> Result<Result<Link, EditRefusal>, StoreError> {
@@ -95,7 +96,7 @@ impl LinkStore for PgStore {
     }
 
     async fn forget_idempotency_before(&self, moment: UnixMs) -> Result<u64, StoreError> {
-        let forget = |pool: PgPool| async move { sqlx::query(FORGET).bind(moment.get()).execute(&pool).await };
+        let forget = |mut db: Connection| async move { sqlx::query(FORGET).bind(moment.get()).execute(&mut *db).await };
         Ok(self.run_repeatable("forget idempotency keys", forget).await?.rows_affected())
     }
 }
@@ -105,7 +106,7 @@ impl PgStore {
     pub(super) async fn read_anywhere<T, F>(
         &self,
         operation: &'static str,
-        work: impl Fn(PgPool) -> F,
+        work: impl Fn(Connection) -> F,
     ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
@@ -115,7 +116,10 @@ impl PgStore {
             answer => return answer,
         };
         match self.servers.replica() {
-            Some(replica) => within(ANSWERED_WITHIN, work(replica)).await.map_err(|_| error),
+            Some(replica) => {
+                let reading = async { work(replica.acquire().await?).await };
+                within(ANSWERED_WITHIN, reading).await.map_err(|_| error)
+            }
             None => Err(error),
         }
     }
@@ -124,10 +128,10 @@ impl PgStore {
 /// Reads one page of links. The statement is unnamed, so that Postgres plans it for this owner. A plan for an owner
 /// with few links would sort all links of an owner with many. The transaction keeps a connection pooler from sending
 /// parts of the statement to different servers.
-async fn list(pool: PgPool, query: &ListQuery) -> Result<Vec<Link>, sqlx::Error> {
+async fn list(mut db: Connection, query: &ListQuery) -> Result<Vec<Link>, sqlx::Error> {
     let (mut created_at, key) =
         query.after.map_or((UnixMs::MAX.get(), i64::MAX), |after| (after.created_at.get(), after.key.get()));
-    let mut transaction = pool.begin().await?;
+    let mut transaction = db.begin().await?;
     let mut has_few_links = false;
     // The planner can't tell where a domain's links are among those with a tag, and would often sort all of them.
     if query.tag.is_some() && matches!(query.domain, OnDomain::Further(_)) {

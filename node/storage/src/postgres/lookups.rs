@@ -15,7 +15,7 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use sqlx::postgres::PgRow;
-use sqlx::{FromRow as _, PgConnection, PgPool, Row as _};
+use sqlx::{FromRow as _, PgConnection, Row as _};
 use stint_idgen::Key;
 use stint_model::links::alias::Alias;
 use stint_model::links::link::Link;
@@ -26,6 +26,7 @@ use stint_tasks::batch::Batcher;
 use stint_tasks::hedge::hedge;
 use tokio::time::{Instant, timeout_at};
 
+use super::Connection;
 use super::connection::{ANSWERED_WITHIN, is_broken, no_answer};
 use super::failed;
 use super::row::{self, LinkRow, Statement, decode_error, select_links};
@@ -145,8 +146,7 @@ fn in_order<K: LookupKey>(wanted: &[K], rows: &[PgRow]) -> sqlx::Result<Vec<Opti
 
 async fn read_primary<K: LookupKey>(servers: Arc<Servers>, wanted: Vec<K>) -> Result<Vec<Option<K::Row>>, StoreError> {
     let wanted = &wanted;
-    let find =
-        |pool: PgPool| async move { in_order(wanted, &K::fetch(&mut *pool.acquire().await?, wanted, false).await?) };
+    let find = |mut db: Connection| async move { in_order(wanted, &K::fetch(&mut db, wanted, false).await?) };
     servers.read(K::OPERATION, find).await
 }
 

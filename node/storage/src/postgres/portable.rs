@@ -1,8 +1,8 @@
 //! Runs the statements that are the same in both databases.
 
-use sqlx::postgres::PgPool;
 use stint_model::ports::store_error::StoreError;
 
+use super::Connection;
 use super::connection::was_rolled_back;
 use super::{PgStore, failed};
 use crate::portable::{Row, Statements, Value, bind};
@@ -14,7 +14,8 @@ impl Statements for PgStore {
         sql: &'static str,
         values: &[Value<'_>],
     ) -> Result<Vec<R>, StoreError> {
-        self.read_anywhere(operation, |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await }).await
+        self.read_anywhere(operation, |mut db: Connection| async move { bind(sql, values).fetch_all(&mut *db).await })
+            .await
     }
 
     async fn read_latest<R: Row>(
@@ -23,7 +24,9 @@ impl Statements for PgStore {
         sql: &'static str,
         values: &[Value<'_>],
     ) -> Result<Vec<R>, StoreError> {
-        self.servers.read(operation, |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await }).await
+        self.servers
+            .read(operation, |mut db: Connection| async move { bind(sql, values).fetch_all(&mut *db).await })
+            .await
     }
 
     fn check_is_current(&self) -> Result<(), StoreError> {
@@ -36,7 +39,7 @@ impl Statements for PgStore {
         sql: &'static str,
         values: &[Value<'_>],
     ) -> Result<Option<R>, StoreError> {
-        let run = |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await };
+        let run = |mut db: Connection| async move { bind(sql, values).fetch_all(&mut *db).await };
         let (primary, rows) = self.servers.write(operation, was_rolled_back, run).await?;
         if rows.is_empty() {
             // No row may have matched because an earlier attempt made the change. Wait until that commit is replicated.

@@ -8,7 +8,7 @@ mod access;
 mod completeness;
 mod renamed;
 
-use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
+use sqlx::postgres::{PgConnectOptions, PgConnection};
 use sqlx::{Executor as _, FromRow as _};
 use stint_model::health::warning::Warning;
 
@@ -16,6 +16,7 @@ pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere}
 pub(super) use self::completeness::{faults, incomplete};
 use super::connection::code;
 use super::refusal::is_permanent;
+use super::servers::Pool;
 use crate::migrations;
 
 pub(super) const READING: &str = "reading the schema's version";
@@ -121,8 +122,8 @@ impl SchemaError {
 ///
 /// # Errors
 /// [`SchemaError`], with what to do about it.
-pub async fn check_schema(pool: &PgPool) -> Result<(), SchemaError> {
-    let options = pool.connect_options();
+pub(super) async fn check_schema(pool: &Pool) -> Result<(), SchemaError> {
+    let options = pool.connections.connect_options();
     let server = database_name(&options);
     let mut connection = pool.acquire().await.map_err(|error| explain_connecting(&options, error))?;
     let applied = fitting(&mut connection, &server).await?;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
-use sqlx::postgres::PgPool;
+use sqlx::Connection as _;
 use stint_model::access::OwnerId;
 use stint_model::links::link::Link;
 use stint_model::links::link::search_text::{Words, tag_term};
@@ -22,6 +22,7 @@ use stint_model::links::short_domain::on_domain::OnDomain;
 use stint_model::ports::store_error::StoreError;
 use stint_model::values::timestamp::UnixMs;
 
+use super::Connection;
 use super::row::{self, LinkRow, Statement, owner_id, select_page};
 use super::{PgStore, failed};
 use crate::letters::to_letters;
@@ -106,7 +107,7 @@ struct ClickedRow {
 impl LinkSearch for PgStore {
     async fn search(&self, query: ListQuery, words: Words) -> Result<Vec<Link>, StoreError> {
         let (query, words) = (&query, &words);
-        self.read_anywhere("search links", |pool| search(pool, query, words)).await
+        self.read_anywhere("search links", |db| search(db, query, words)).await
     }
 
     async fn unindexed(
@@ -117,8 +118,7 @@ impl LinkSearch for PgStore {
         each: &EachLink<'_>,
     ) -> Result<Option<i64>, StoreError> {
         let owner = owner.map(owner_id);
-        self.read_anywhere("read links that aren't indexed", |pool| unindexed::read(pool, owner, clues, after, each))
-            .await
+        self.read_anywhere("read links that aren't indexed", |db| unindexed::read(db, owner, clues, after, each)).await
     }
 
     async fn index_links(&self, text_of: &TextOf, batch: IndexBatch) -> Result<Indexed, StoreError> {
@@ -152,20 +152,20 @@ impl LinkSearch for PgStore {
         limit: usize,
     ) -> Result<Vec<(Link, i64)>, StoreError> {
         let owner = owner.map(owner_id);
-        self.read_anywhere("list links by clicks", |pool| by_clicks(pool, owner, domain, after, limit)).await
+        self.read_anywhere("list links by clicks", |db| by_clicks(db, owner, domain, after, limit)).await
     }
 }
 
 /// Searches with unnamed statements, so that Postgres makes a new plan for each search: a text can be common or rare,
 /// and an owner can have one link or most of them.
-async fn search(pool: PgPool, query: &ListQuery, words: &Words) -> Result<Vec<Link>, sqlx::Error> {
+async fn search(mut db: Connection, query: &ListQuery, words: &Words) -> Result<Vec<Link>, sqlx::Error> {
     let (created_at, key) =
         query.after.map_or((UnixMs::MAX.get(), i64::MAX), |after| (after.created_at.get(), after.key.get()));
     let owner = query.owner.map(owner_id);
     let limit = i64::try_from(query.limit).unwrap_or(i64::MAX);
     let letters: Vec<String> = words.all().map(to_letters).collect();
     // One transaction, so that all statements read the same snapshot.
-    let mut transaction = pool.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
+    let mut transaction = db.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
     let newest =
         sqlx::query_scalar::<_, i64>(of_newest(NEWEST, query)).persistent(false).bind(owner).bind(created_at).bind(key);
     let newest = newest.bind(COMPARED).bind(&letters).bind(&query.tag).bind(limit);
@@ -199,14 +199,14 @@ async fn search(pool: PgPool, query: &ListQuery, words: &Words) -> Result<Vec<Li
 }
 
 async fn by_clicks(
-    pool: PgPool,
+    mut db: Connection,
     owner: Option<i32>,
     domain: OnDomain,
     after: Option<ClickPosition>,
     limit: usize,
 ) -> Result<Vec<(Link, i64)>, sqlx::Error> {
     let (clicks, key) = after.map_or((i64::MAX, i64::MAX), |after| (after.clicks, after.key.get()));
-    let mut transaction = pool.begin().await?;
+    let mut transaction = db.begin().await?;
     // NULLS LAST makes the planner use the index over all owners' links.
     let (whose, nulls) = if owner.is_some() { ("= $1", "") } else { ("IS NOT NULL", "NULLS LAST") };
     let statement = select_page(&format!(

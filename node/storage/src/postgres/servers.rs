@@ -13,6 +13,7 @@ mod deployment_id;
 mod distance;
 mod failed_writes;
 mod lag;
+mod logins;
 mod lossy_failover;
 mod parameters;
 mod pool;
@@ -51,15 +52,14 @@ use admission::NotAdmitted;
 pub(super) use check::Commits;
 pub use check::StuckCommits;
 use failed_writes::FailedWrites;
-use parking_lot::Mutex;
-use pool::Pool;
+pub(super) use pool::Pool;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
 use reasons::PrimaryLost;
 pub(super) use record::{JUMP, MOVING, READ_RECORD};
 pub(super) use rotation::ReadReplica;
 use server::Server;
-use sqlx::postgres::{PgConnectOptions, PgPool};
+use sqlx::postgres::PgConnectOptions;
 pub use status::{NoPrimary, ServersStatus};
 use stint_model::ports::retention_clock::DatabaseClock;
 use stint_model::ports::spawn::Spawn;
@@ -67,7 +67,6 @@ use stint_model::ports::store_error::StoreError;
 use stint_telemetry::metrics::DatabaseMetrics;
 pub use succession::Adopts;
 use tokio::sync::watch as channel;
-use tokio::task::JoinSet;
 use tracker::Tracker;
 pub(super) use writable::{Writable, connect_writable};
 
@@ -94,8 +93,6 @@ pub struct ServerOptions {
 pub struct Servers {
     tracker: Arc<Tracker>,
     next: AtomicUsize,
-    /// The tasks of [`Self::acquire`]. Each ends within the pool's timeout.
-    connecting: Mutex<JoinSet<()>>,
     is_watched: bool,
     is_admitted: AtomicBool,
     pub(super) failed_writes: FailedWrites,
@@ -104,21 +101,9 @@ pub struct Servers {
 /// The primary of one timeline.
 #[derive(Debug)]
 pub struct Primary {
-    pub(super) pool: PgPool,
+    pub(super) pool: Pool,
     /// The primary's Postgres timeline, plus the offset that keeps it rising after a restore or upgrade.
     pub(super) timeline: u32,
-    watched: Pool,
-}
-
-impl Primary {
-    fn new(pool: Pool, timeline: u32) -> Self {
-        Self { pool: pool.connections.clone(), timeline, watched: pool }
-    }
-
-    /// Reports that a connection to the primary timed out. The whole pool is replaced after the next check.
-    pub(super) fn report_silence(&self) {
-        self.watched.report_silence();
-    }
 }
 
 impl std::fmt::Debug for ServerOptions {
@@ -197,7 +182,6 @@ impl Servers {
         Self {
             tracker,
             next: AtomicUsize::new(0),
-            connecting: Mutex::default(),
             is_watched: true,
             is_admitted: AtomicBool::new(false),
             failed_writes: FailedWrites::default(),
@@ -212,7 +196,7 @@ impl Servers {
         let options: PgConnectOptions = url.parse().map_err(failed("read the database's URL"))?;
         let pool = Pool::new(options.application_name("stint node"), pool_size, None);
         let tracker = Tracker::new(Vec::new(), pool_size, MAX_REPLICA_LAG, None);
-        tracker.install(Some(Primary::new(pool, 1)));
+        tracker.install(Some(Primary { pool, timeline: 1 }));
         Ok(Self { is_watched: false, is_admitted: AtomicBool::new(true), ..Self::watched(Arc::new(tracker)) })
     }
 
@@ -262,6 +246,12 @@ impl Servers {
     /// longer accepts writes, there is no primary until it answers.
     pub(super) fn report_failure(&self, primary: &Primary, error: &sqlx::Error) {
         if !self.is_watched || !concerns_server(error) {
+            return;
+        }
+        // An immediate check needs a new login. If callers wait because logins are slow, that check would be slow too,
+        // and the pool would be replaced again and again, before its own logins finish. The regular checks notice a
+        // server that is down or hangs.
+        if matches!(error, sqlx::Error::PoolTimedOut) {
             return;
         }
         let mut state = self.tracker.state();

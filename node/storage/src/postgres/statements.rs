@@ -11,12 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use sqlx::postgres::PgPool;
 use sqlx::{Executor as _, SqlStr};
 use stint_model::links::ports::link_store::NEXT_SERVER_AFTER;
 use stint_model::ports::store_error::StoreError;
 use tokio::time::{Instant, Timeout, timeout};
 
+use super::Connection;
 use super::connection::{ANSWERED_WITHIN, is_broken, is_server_failure, no_answer};
 use super::servers::{Commits, Primary, Servers};
 use super::{PgTransaction, failed};
@@ -39,7 +39,11 @@ pub(super) type CanRetry = fn(&sqlx::Error) -> bool;
 
 impl Servers {
     /// Runs a query on the primary, and repeats it if the connection breaks.
-    pub(super) async fn read<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
+    pub(super) async fn read<T, F>(
+        &self,
+        operation: &'static str,
+        work: impl Fn(Connection) -> F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {
@@ -52,7 +56,7 @@ impl Servers {
         &self,
         operation: &'static str,
         can_retry: CanRetry,
-        work: impl Fn(PgPool) -> F,
+        work: impl Fn(Connection) -> F,
     ) -> Result<(Arc<Primary>, T), StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
@@ -73,9 +77,8 @@ impl Servers {
         operation: &'static str,
         prepared: &[&'static str],
     ) -> Result<(Arc<Primary>, PgTransaction), StoreError> {
-        let begin = |pool: PgPool| async move {
-            let began = Instant::now();
-            let mut connection = pool.acquire().await?;
+        let began = Instant::now();
+        let open = |mut connection: Connection| async move {
             for statement in prepared {
                 if began.elapsed() > PREPARED_WITHIN {
                     break;
@@ -84,7 +87,7 @@ impl Servers {
             }
             PgTransaction::begin(connection, None).await
         };
-        self.retry_while(operation, Self::writable_primary, is_broken, begin).await
+        self.retry_while(operation, Self::writable_primary, is_broken, open).await
     }
 
     async fn retry_while<T, F>(
@@ -92,7 +95,7 @@ impl Servers {
         operation: &'static str,
         find_primary: fn(&Self) -> Result<Arc<Primary>, StoreError>,
         can_retry: CanRetry,
-        work: impl Fn(PgPool) -> F,
+        work: impl Fn(Connection) -> F,
     ) -> Result<(Arc<Primary>, T), StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
@@ -102,7 +105,8 @@ impl Servers {
         let started = Instant::now();
         loop {
             let primary = find_primary(self)?;
-            match self.run_on(&primary, work(primary.pool.clone())).await {
+            let working = async { work(primary.pool.acquire().await?).await };
+            match self.run_on(&primary, working).await {
                 Ok(answer) => return Ok((primary, answer)),
                 Err(error) if can_retry(&error) && started.elapsed() < MAX_RETRY_TIME => {}
                 Err(error) => return Err(failed(operation)(error)),
@@ -115,7 +119,8 @@ impl Servers {
         if self.commits() == Commits::Local {
             return Ok(());
         }
-        self.run_on(primary, sqlx::query(EMPTY_COMMIT).execute(&primary.pool)).await.map(drop)
+        let committing = async { sqlx::query(EMPTY_COMMIT).execute(&mut *primary.pool.acquire().await?).await };
+        self.run_on(primary, committing).await.map(drop)
     }
 
     /// Waits for the synchronous standby ([`Self::confirm`]) if the write that started at `began` was slow. Somebody
@@ -133,7 +138,7 @@ impl Servers {
     ) -> impl Future<Output = Result<T, sqlx::Error>> {
         boxed_within(ANSWERED_WITHIN, work).map(|answer| {
             let answer = answer.unwrap_or_else(|_| {
-                primary.report_silence();
+                primary.pool.report_silence();
                 Err(no_answer())
             });
             match &answer {

@@ -86,12 +86,12 @@ pub(super) fn named(number: i64, alias: &str) -> NewLink {
 
 /// Runs one statement.
 pub(super) async fn run(store: &PgStore, statement: &'static str) {
-    sqlx::query(statement).execute(&store.servers.primary().unwrap().pool).await.unwrap();
+    sqlx::query(statement).execute(&store.servers.primary().unwrap().pool.connections).await.unwrap();
 }
 
 /// The number that a query returns.
 pub(super) async fn number(store: &PgStore, query: &'static str) -> i64 {
-    sqlx::query_scalar(query).fetch_one(&store.servers.primary().unwrap().pool).await.unwrap()
+    sqlx::query_scalar(query).fetch_one(&store.servers.primary().unwrap().pool.connections).await.unwrap()
 }
 
 /// Waits until a statement in the store's database waits for another one's lock.
@@ -110,7 +110,8 @@ async fn deleting_erases_what_the_link_held() {
     store.create(vec![with_everything(1)]).await.unwrap();
     store.edit(key(1), DELETE).await.unwrap().unwrap();
     let left = "SELECT json_object_keys(json_strip_nulls(to_json(links))) FROM links";
-    let left: Vec<String> = sqlx::query_scalar(left).fetch_all(&store.servers.primary().unwrap().pool).await.unwrap();
+    let left: Vec<String> =
+        sqlx::query_scalar(left).fetch_all(&store.servers.primary().unwrap().pool.connections).await.unwrap();
     assert_eq!(left, ["key", "created_at", "owner_id", "version", "nonce", "alias", "naming"]);
 }
 
@@ -118,7 +119,7 @@ async fn deleting_erases_what_the_link_held() {
 async fn only_a_batch_of_its_own_waits_for_a_locked_link() {
     let (store, ()) = fresh().await;
     store.create(vec![new(1).limited_to(5, 0)]).await.unwrap();
-    let mut lock = store.servers.primary().unwrap().pool.begin().await.unwrap();
+    let mut lock = store.servers.primary().unwrap().pool.connections.begin().await.unwrap();
     sqlx::query("SELECT FROM links FOR UPDATE").execute(&mut *lock).await.unwrap();
     assert_eq!(store.count_visits(vec![key(1)]).await.unwrap(), [VisitOutcome::Locked]);
     let visit = async |seconds| store.count_locked_visits(key(1), 1, Duration::from_secs(seconds)).await.unwrap();
@@ -139,7 +140,7 @@ async fn a_cancelled_request_leaves_no_transaction_open() {
     let store = open_single(&database().replace(&format!(":{}/", shared().port()), &format!(":{}/", proxy.port())));
     let has_open_transaction = async || {
         let began_earlier = sqlx::raw_sql("SELECT WHERE transaction_timestamp() <> statement_timestamp()");
-        !began_earlier.fetch_all(&store.servers.primary().unwrap().pool).await.unwrap().is_empty()
+        !began_earlier.fetch_all(&store.servers.primary().unwrap().pool.connections).await.unwrap().is_empty()
     };
     no_transaction_stays_open(&store, &clicks::PgClickStore::new(Arc::clone(&store.servers)), has_open_transaction)
         .await;

@@ -10,11 +10,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use sqlx::PgPool;
 use stint_idgen::Key;
 use stint_model::links::ports::link_store::VisitOutcome;
 use stint_model::ports::store_error::StoreError;
 
+use super::Connection;
 use super::PgStore;
 use super::connection::code;
 
@@ -74,8 +74,8 @@ impl PgStore {
             *wanted.entry(key.get()).or_default() += 1;
         }
         let (wanted, visits): &(Vec<i64>, Vec<i64>) = &wanted.into_iter().unzip();
-        let count = |pool: PgPool| async move {
-            sqlx::query_as(COUNT_UNLOCKED).bind(wanted).bind(visits).fetch_all(&pool).await
+        let count = |mut db: Connection| async move {
+            sqlx::query_as(COUNT_UNLOCKED).bind(wanted).bind(visits).fetch_all(&mut *db).await
         };
         // If the connection breaks, the statement may have committed. Repeating it would use up each visit twice.
         Ok(outcomes(keys, self.run_unrepeatable("count visits", count).await?))
@@ -88,10 +88,10 @@ impl PgStore {
         visits: usize,
         patience: Duration,
     ) -> Result<Vec<VisitOutcome>, StoreError> {
-        let count = |pool: PgPool| async move {
+        let count = |mut db: Connection| async move {
             let query = sqlx::query_as(COUNT).bind([key.get()]).bind([i64::try_from(visits).unwrap_or(i64::MAX)]);
             // A limit of 0 would mean none.
-            match query.bind(patience.as_millis().max(1).to_string()).fetch_all(&pool).await {
+            match query.bind(patience.as_millis().max(1).to_string()).fetch_all(&mut *db).await {
                 // The timeouts of the lock and of the statement roll it back, so nothing was counted.
                 Err(error) if matches!(code(&error), Some("55P03" | "57014")) => Ok(vec![(key.get(), None)]),
                 counted => counted,

@@ -1,8 +1,8 @@
 //! The token in which the shorteners record how far the allocators had come.
 
-use sqlx::postgres::PgPool;
 use stint_model::ports::store_error::StoreError;
 
+use super::Connection;
 use super::PgStore;
 
 const READ: &str = "SELECT value FROM settings WHERE name = 'witness'";
@@ -15,7 +15,7 @@ impl PgStore {
     /// # Errors
     /// If no server answers.
     pub async fn witness_token(&self) -> Result<String, StoreError> {
-        let read = |pool: PgPool| async move { sqlx::query_scalar(READ).fetch_optional(&pool).await };
+        let read = |mut db: Connection| async move { sqlx::query_scalar(READ).fetch_optional(&mut *db).await };
         Ok(self.read_anywhere("read the witness token", read).await?.unwrap_or_default())
     }
 
@@ -25,7 +25,8 @@ impl PgStore {
     /// # Errors
     /// If there is no primary.
     pub async fn replace_witness_token(&self, old: &str, new: &str) -> Result<bool, StoreError> {
-        let replace = |pool: PgPool| async move { sqlx::query(REPLACE).bind(old).bind(new).execute(&pool).await };
+        let replace =
+            |mut db: Connection| async move { sqlx::query(REPLACE).bind(old).bind(new).execute(&mut *db).await };
         Ok(self.run_repeatable("store the witness token", replace).await?.rows_affected() == 1)
     }
 }

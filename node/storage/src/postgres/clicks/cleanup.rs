@@ -1,6 +1,7 @@
 //! The statements that delete old clicks. Each takes a cut-off, a limit of rows, and the position at which its last batch
 //! ended. It returns the number of rows, and its new position.
 
+use sqlx::Connection as _;
 use stint_model::links::ports::click_store::Sweep;
 use stint_model::ports::store_error::StoreError;
 
@@ -66,8 +67,9 @@ impl PgClickStore {
             }
             let batch = sqlx::query_as(statement).bind(before).bind(i64::from(sweep.limit)).bind(position.flatten());
             let deleting = async {
+                let mut db = primary.pool.acquire().await?;
                 // A bitmap scan would read and sort all old rows for each batch.
-                let mut transaction = primary.pool.begin_with("BEGIN; SET LOCAL enable_bitmapscan = off").await?;
+                let mut transaction = db.begin_with("BEGIN; SET LOCAL enable_bitmapscan = off").await?;
                 let done = batch.fetch_one(&mut *transaction).await?;
                 transaction.commit().await.map(|()| done)
             };

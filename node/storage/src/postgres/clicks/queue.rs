@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use sqlx::{PgPool, Postgres, Transaction};
+use sqlx::{Connection as _, Postgres, Transaction};
 use stint_model::links::ports::click_queue::{Backlog, Batch, ClickChunk, ClickQueue, Counted, TransactionTime};
 use stint_model::ports::store_error::StoreError;
 use stint_model::values::timestamp::UnixMs;
@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::{PgClickStore, counting};
 use crate::clicks::chunks::{Spans, fresh_chunks, spans};
 use crate::clicks::queue;
+use crate::postgres::Connection;
 
 /// How often the queue is searched from its very beginning, for example for batches with low numbers after a failover.
 const WHOLE_QUEUE_EVERY: Duration = Duration::from_secs(10);
@@ -35,8 +36,8 @@ pub(super) struct QueueStart {
 #[async_trait]
 impl ClickQueue for PgClickStore {
     async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError> {
-        let enqueue = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
+        let enqueue = |mut db: Connection| async move {
+            let mut transaction = db.begin().await?;
             let fresh = record_chunks(&mut transaction, &spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
             let batches = queue::new_batches(fresh_chunks(chunks, fresh));
             append(&mut transaction, &batches, now).await?;
@@ -48,7 +49,9 @@ impl ClickQueue for PgClickStore {
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
         let known = self.queue_start.lock().filter(|start| start.found_at.elapsed() < WHOLE_QUEUE_EVERY);
         let first = known.map_or(0, |start| start.batch);
-        let find = |pool: PgPool| async move { sqlx::query_as(queue::BACKLOG).bind(first).fetch_optional(&pool).await };
+        let find = |mut db: Connection| async move {
+            sqlx::query_as(queue::BACKLOG).bind(first).fetch_optional(&mut *db).await
+        };
         let found: Option<(i64, i64, i64)> = self.servers.read("look for queued clicks", find).await?;
         // Only a scan of the whole queue moves the start. A shorter scan can't see a batch before the start, and if it
         // renewed `found_at`, no scan would ever find that batch.
@@ -65,16 +68,16 @@ impl ClickQueue for PgClickStore {
         // wrong.
         let take = "UPDATE click_turn SET process = $1, until = now() + make_interval(secs => $2)
                     WHERE process = $1 OR until NOT BETWEEN now() AND now() + interval '1 minute'";
-        let take = |pool: PgPool| async move {
-            sqlx::query(take).bind(format!("{process:032x}")).bind(time.as_secs_f64()).execute(&pool).await
+        let take = |mut db: Connection| async move {
+            sqlx::query(take).bind(format!("{process:032x}")).bind(time.as_secs_f64()).execute(&mut *db).await
         };
         Ok(self.write("acquire the lease to count clicks", take).await?.rows_affected() > 0)
     }
 
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {
         let first = self.queue_start.lock().map_or(0, |start| start.batch);
-        let find = |pool: PgPool| async move {
-            sqlx::query_as(queue::BATCHES).bind(i64::from(per_owner)).bind(first).fetch_all(&pool).await
+        let find = |mut db: Connection| async move {
+            sqlx::query_as(queue::BATCHES).bind(i64::from(per_owner)).bind(first).fetch_all(&mut *db).await
         };
         Ok(self.servers.read("list the queued clicks", find).await?.into_iter().map(queue::batch).collect())
     }
@@ -92,8 +95,8 @@ impl ClickQueue for PgClickStore {
     }
 
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
-        let delete = |pool: PgPool| async move {
-            sqlx::query_scalar(queue::DROP_EXCESS).bind(i64::from(max_cost)).fetch_all(&pool).await
+        let delete = |mut db: Connection| async move {
+            sqlx::query_scalar(queue::DROP_EXCESS).bind(i64::from(max_cost)).fetch_all(&mut *db).await
         };
         Ok(self.write("drop queued clicks", delete).await?.into_iter().map(i64::unsigned_abs).sum())
     }

@@ -101,7 +101,7 @@ async fn clicks_are_read_even_if_the_connection_has_died() {
     let url = migrated().await;
     let node = PgClickStore::new(connected(&url));
     add(&node, &[chunk(1, 5, 1)]).await;
-    let pool = node.servers.primary().unwrap().pool.clone();
+    let pool = node.servers.primary().unwrap().pool.connections.clone();
     while pool.num_idle() == 0 {
         tokio::task::yield_now().await;
     }

@@ -34,7 +34,7 @@ async fn a_name_is_not_inserted_below_one_that_another_owner_got_after_the_read(
     let (store, _kept) = fresh().await;
     let parents = vec![Parent::Name("our-shop".parse().unwrap())];
     let batch = [NewLink { parents, owner: OwnerId(2), ..named(1, "our-shop/login") }];
-    let mut connection = store.servers.primary().unwrap().pool.acquire().await.unwrap();
+    let mut connection = store.servers.primary().unwrap().pool.connections.acquire().await.unwrap();
     let (outcomes, inserts) = existing::find(&mut connection, &batch, Earlier::None).await.unwrap().decide(&batch);
     assert!(is_created(&outcomes[0]));
     store.create(vec![named(2, "our-shop")]).await.unwrap();
@@ -219,7 +219,7 @@ async fn a_link_that_is_created_between_reading_and_inserting_is_reused() {
     let (store, other) = (open(&url), open(&url));
     let theirs = [plain(1, "https://a.example/")];
     let (_, inserts) = Existing::default().decide(&theirs);
-    let mut transaction = other.servers.primary().unwrap().pool.begin().await.unwrap();
+    let mut transaction = other.servers.primary().unwrap().pool.connections.begin().await.unwrap();
     insert::run(&mut transaction, &inserts).await.unwrap();
     let committing = async {
         until_one_waits(&other).await;

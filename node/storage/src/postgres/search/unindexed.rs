@@ -2,12 +2,12 @@
 //! the node costs several times as much as prefiltering it in Postgres. So links that certainly don't match stay in the
 //! database.
 
-use sqlx::postgres::PgPool;
 use stint_idgen::Key;
 use stint_model::links::ports::link_search::{Clues, EachLink};
 
 use super::index::WAITING;
 use crate::link_row::{self, Cell};
+use crate::postgres::Connection;
 use crate::postgres::row::{self, Statement, select_links};
 use crate::postgres::streams::next_row;
 
@@ -30,19 +30,19 @@ static POSSIBLE: Statement = Statement::new(|| {
 
 /// Passes the next batch of unindexed links that may match to `each`. Returns the queue position to continue from.
 pub(super) async fn read(
-    pool: PgPool,
+    mut db: Connection,
     owner: Option<i32>,
     clues: &Clues<'_>,
     after: i64,
     each: &EachLink<'_>,
 ) -> sqlx::Result<Option<i64>> {
-    let waiting: Vec<(i64, i64, i64)> = sqlx::query_as(WAITING).bind(after).fetch_all(&pool).await?;
+    let waiting: Vec<(i64, i64, i64)> = sqlx::query_as(WAITING).bind(after).fetch_all(&mut *db).await?;
     let keys = waiting.iter().flat_map(|(_, first, last)| *first..=*last);
     let by_code: Vec<i64> = keys.filter(|key| Key::new(*key).is_some_and(clues.are_in_code)).collect();
     let (ids, first, last): (Vec<i64>, Vec<i64>, Vec<i64>) = waiting.into_iter().collect();
     if !ids.is_empty() {
         let possible = sqlx::query_as(POSSIBLE.as_str()).bind(first).bind(last).bind(owner).bind(by_code);
-        let mut rows = possible.bind(clues.parts[0]).bind(clues.parts[1]).fetch(&pool);
+        let mut rows = possible.bind(clues.parts[0]).bind(clues.parts[1]).fetch(&mut *db);
         while let Some(row) = next_row(&mut rows).await? {
             each(row::link(row)?);
         }

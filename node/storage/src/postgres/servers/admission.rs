@@ -3,9 +3,9 @@
 
 use std::sync::atomic::Ordering;
 
-use sqlx::PgPool;
 use stint_model::health::deployment::DeploymentId;
 
+use super::pool::Pool;
 use super::status::NoPrimary;
 use super::{MOVING, Servers, deployment_id};
 use crate::postgres::schema::{SchemaError, check_schema};
@@ -44,17 +44,19 @@ impl Servers {
     pub async fn check(&self) -> Result<Option<String>, CheckError> {
         let pool = self.any_pool()?;
         check_schema(&pool).await?;
+        let mut db = pool.acquire().await.map_err(CheckError::Read)?;
         let stored = sqlx::query_scalar("SELECT value FROM settings WHERE name = 'code_key'");
-        let stored: Option<String> = stored.fetch_optional(&pool).await.map_err(CheckError::Read)?;
+        let stored: Option<String> = stored.fetch_optional(&mut *db).await.map_err(CheckError::Read)?;
         if stored.as_deref() == Some(MOVING) { Err(CheckError::Moving) } else { Ok(stored) }
     }
 
     /// The deployment's ID, from the primary or a replica. `None` until a node has used the primary.
     pub async fn deployment_id(&self) -> Result<Option<DeploymentId>, CheckError> {
-        deployment_id::read(&self.any_pool()?).await.map_err(CheckError::Read)
+        let mut db = self.any_pool()?.acquire().await.map_err(CheckError::Read)?;
+        deployment_id::read(&mut db).await.map_err(CheckError::Read)
     }
 
-    fn any_pool(&self) -> Result<PgPool, CheckError> {
+    fn any_pool(&self) -> Result<Pool, CheckError> {
         let primary = self.tracker.primary().map(|primary| primary.pool.clone());
         let pool = primary.or_else(|| self.tracker.rotation().first().map(|replica| replica.pool.clone()));
         pool.ok_or_else(|| CheckError::NoServer(self.no_primary()))

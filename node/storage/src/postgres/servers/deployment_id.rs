@@ -3,7 +3,7 @@
 //!
 //! **Invariant: a copy from a dump keeps the ID only if it is adopted in place of the original.**
 
-use sqlx::{PgConnection, PgPool};
+use sqlx::PgConnection;
 use stint_model::health::deployment::DeploymentId;
 
 use super::restores::marks_table;
@@ -29,7 +29,7 @@ pub(super) async fn assign(transaction: &mut PgConnection, is_adopted: bool) -> 
 }
 
 /// Reads the deployment ID. `None` until a node has used the primary, which assigns the ID.
-pub(super) async fn read(pool: &PgPool) -> sqlx::Result<Option<DeploymentId>> {
-    let digits: Option<String> = sqlx::query_scalar(READ).fetch_optional(pool).await?;
+pub(super) async fn read(connection: &mut PgConnection) -> sqlx::Result<Option<DeploymentId>> {
+    let digits: Option<String> = sqlx::query_scalar(READ).fetch_optional(connection).await?;
     Ok(digits.and_then(|digits| u64::from_str_radix(&digits, 16).ok()).map(DeploymentId))
 }

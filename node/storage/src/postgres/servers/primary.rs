@@ -22,7 +22,7 @@ use super::record::{self, Record, TimelineRecord};
 use super::state::Candidate;
 use super::succession::{Adopts, Claim, Origin, Outdated, Recorded, Succession, Used};
 use super::tracker::Tracker;
-use crate::postgres::connection::{code, lacks_connections};
+use crate::postgres::connection::{LOGIN_LIMIT, code, lacks_connections, no_answer};
 use crate::postgres::refusal::is_permanent;
 use crate::postgres::schema::faults;
 
@@ -105,7 +105,8 @@ pub(super) async fn rehearse(tracker: &Tracker, deployment: Deployment) {
     let candidates = tracker.candidates(&mut tracker.state());
     for candidate in candidates {
         let judging = async {
-            let (connection, found) = chooser.connect(candidate).await?;
+            let mut connection = chooser.log_in(candidate).await?;
+            let found = chooser.inspect(&mut connection, candidate.1).await?;
             connection.close().await?;
             let claim = chooser.claim(&found);
             claim.judge()?;
@@ -158,7 +159,7 @@ struct Chooser<'a> {
     used: Option<Used>,
     /// The candidate that the last attempt refused because it lacks data that another primary wrote under the same
     /// timeline number. It gets a new timeline number only in the second attempt: the server with the complete data may
-    /// return, and nodes of older versions announce a timeline before they record it.
+    /// return.
     diverged: Option<Candidate>,
 }
 
@@ -190,7 +191,8 @@ impl Chooser<'_> {
 
     async fn take(&mut self, candidate: Candidate, may_renumber: bool) -> Result<(), Refusal> {
         let (index, lineage) = candidate;
-        let (mut connection, found) = in_time(self.connect(candidate)).await?;
+        let mut connection = self.log_in(candidate).await?;
+        let found = in_time(self.inspect(&mut connection, lineage)).await?;
         self.ask_register(candidate, &found).await?;
         if self.tracker.state().seen[index].commits() == Commits::Stuck {
             return Err(StuckCommits.into());
@@ -223,18 +225,31 @@ impl Chooser<'_> {
         Ok(())
     }
 
-    async fn connect(&self, (index, lineage): Candidate) -> Result<(PgConnection, Found), Refusal> {
-        let mut connection = self.tracker.servers[index].connect().await?;
+    /// Waits for a slow login, but only while the server is a candidate, because another one may take its place.
+    async fn log_in(&self, candidate: Candidate) -> Result<PgConnection, Refusal> {
+        let login = timeout(LOGIN_LIMIT, self.tracker.servers[candidate.0].connect());
+        let lost = async {
+            while self.tracker.candidates(&mut self.tracker.state()).contains(&candidate) {
+                self.tracker.checked.notified().await;
+            }
+        };
+        tokio::select! {
+            connection = login => Ok(connection.unwrap_or_else(|_| Err(no_answer()))?),
+            () = lost => Err(Refusal::Changed),
+        }
+    }
+
+    async fn inspect(&self, connection: &mut PgConnection, lineage: Lineage) -> Result<Found, Refusal> {
         let mut transaction = connection.begin().await?;
         let found = self.look(&mut transaction, lineage).await?;
         transaction.commit().await?;
         // The check at the node's start has missed this if the server was down then, as it may be during a restore.
         if self.used.is_none()
-            && let Some(fault) = faults(&mut connection).await.unwrap_or_default().fatal.into_iter().next()
+            && let Some(fault) = faults(connection).await.unwrap_or_default().fatal.into_iter().next()
         {
             return Err(Refusal::Incomplete(fault));
         }
-        Ok((connection, found))
+        Ok(found)
     }
 
     /// Checks the server again, and reads what nodes have recorded in it, such as the last timeline. In a transaction,

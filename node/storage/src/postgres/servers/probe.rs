@@ -8,9 +8,10 @@ use tokio::time::{Instant, timeout};
 
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Role, check, hides_log};
+use super::logins::Logins;
 use super::probe_error::ProbeError;
 use super::record::TimelineRecord;
-use super::server::{CONNECT_DEADLINE, Server};
+use super::server::Server;
 use super::snapshots::OldestSnapshot;
 use super::{pooler, sequences, standbys};
 use crate::postgres::schema::incomplete;
@@ -26,6 +27,7 @@ const ALLOWANCE_EVERY: Duration = Duration::from_secs(10);
 pub(super) struct Probe<'a> {
     server: &'a Server,
     connection: Option<PgConnection>,
+    logins: Logins<'a>,
     /// When the last connection was opened, or when that was tried.
     opened: Option<Instant>,
     /// The system identifier of the server, if it is known to lack the WAL functions, like Amazon Aurora.
@@ -41,10 +43,11 @@ pub(super) struct Probe<'a> {
 }
 
 impl<'a> Probe<'a> {
-    pub(super) const fn new(server: &'a Server) -> Self {
+    pub(super) fn new(server: &'a Server) -> Self {
         Self {
             server,
             connection: None,
+            logins: Logins::new(server),
             opened: None,
             without_log: None,
             allowance: None,
@@ -65,16 +68,23 @@ impl<'a> Probe<'a> {
     /// Replaces a connection that is older than `age`, because the server's name may lead to another server by now. If
     /// no new one can be opened, the old one stays.
     pub(super) async fn renew(&mut self, age: Duration) {
-        if self.connection.is_some() && self.opened.is_some_and(|opened| opened.elapsed() > age) {
-            self.opened = Some(Instant::now());
-            let new = connect(self.server).await;
-            self.refusal = new.as_ref().err().filter(|error| error.is_refusal()).map(ToString::to_string);
-            if let Ok(new) = new
-                && let Some(old) = self.connection.replace(new)
-            {
-                // Closes the old connection cleanly, because the server logs an error if it is only dropped.
-                let _ = timeout(CHECK_DEADLINE, old.close()).await;
-            }
+        if self.connection.is_none() {
+            return;
+        }
+        let new = if let Some(slow_login) = self.logins.finished() {
+            Ok(slow_login)
+        } else if self.opened.is_some_and(|opened| opened.elapsed() > age) {
+            self.logins.connect().await
+        } else {
+            return;
+        };
+        self.opened = Some(Instant::now());
+        self.refusal = new.as_ref().err().filter(|error| error.is_refusal()).map(ToString::to_string);
+        if let Ok(new) = new
+            && let Some(old) = self.connection.replace(new)
+        {
+            // Closes the old connection cleanly, because the server logs an error if it is only dropped.
+            let _ = timeout(CHECK_DEADLINE, old.close()).await;
         }
     }
 
@@ -95,7 +105,7 @@ impl<'a> Probe<'a> {
         } else {
             self.opened = Some(Instant::now());
             self.refusal = None;
-            connect(self.server).await?
+            self.logins.connect().await?
         };
         match timeout(CHECK_DEADLINE, self.ask(&mut connection)).await {
             Ok(Ok(check)) => {
@@ -172,15 +182,5 @@ impl<'a> Probe<'a> {
         let found = check(connection, false).await?;
         self.without_log = Some(found.system);
         Ok(found)
-    }
-}
-
-/// Connects, within the deadline.
-pub(super) async fn connect(server: &Server) -> Result<PgConnection, ProbeError> {
-    server.look_up().await;
-    match timeout(CONNECT_DEADLINE, server.connect()).await {
-        Ok(Ok(connection)) => Ok(connection),
-        Ok(Err(error)) => Err(ProbeError::of(&server.name, &error)),
-        Err(_) => Err(ProbeError::slow(&server.name, "connecting took longer than 2 s")),
     }
 }

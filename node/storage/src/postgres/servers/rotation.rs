@@ -5,16 +5,14 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use sqlx::pool::PoolConnection;
-use sqlx::{PgPool, Postgres};
 use stint_model::health::warning::Warning;
 use stint_model::links::ports::link_store::Replicas;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::store_error::StoreError;
 use stint_telemetry::failing::{FailureTracker, Purpose, Work};
-use tokio::sync::oneshot;
 
 use super::Servers;
+use super::pool::Pool;
 
 const LOOKUP: Work<'static> = Work { purpose: Purpose::Background, method: "", name: "look up links" };
 /// Answers of another timeline are counted apart. Each replaces the connections, so the next lookup often times out,
@@ -26,7 +24,7 @@ const OWN_ANSWER: Work<'static> = Work { name: "answer from the primary's timeli
 pub(in crate::postgres) struct ReadReplica {
     /// The server's position among all configured servers.
     pub(in crate::postgres) index: usize,
-    pub(in crate::postgres) pool: PgPool,
+    pub(in crate::postgres) pool: Pool,
     pub(super) is_distant: bool,
     /// Whether a higher timeline than the server's has been known for a while.
     pub(super) is_superseded: bool,
@@ -82,7 +80,7 @@ impl Servers {
     }
 
     /// The pool of the next replica, however far away it is. A superseded one is the last resort.
-    pub(in crate::postgres) fn replica(&self) -> Option<PgPool> {
+    pub(in crate::postgres) fn replica(&self) -> Option<Pool> {
         self.replicas_among(Replicas::All)
             .into_iter()
             .min_by_key(|replica| replica.is_superseded)
@@ -94,19 +92,6 @@ impl Servers {
         self.tracker.rotation().iter().find(|replica| replica.index == index).cloned()
     }
 
-    /// Takes a connection from a pool. If the caller gives up, a new connection is still completed, and stays in the
-    /// pool. With TLS and a password, connecting takes seven round trips, which can be longer than any caller waits.
-    pub(in crate::postgres) async fn acquire(&self, pool: &PgPool) -> sqlx::Result<PoolConnection<Postgres>> {
-        let (reply, acquired) = oneshot::channel();
-        {
-            let acquiring = pool.acquire();
-            let mut connecting = self.connecting.lock();
-            while connecting.try_join_next().is_some() {}
-            connecting.spawn(async move { drop(reply.send(acquiring.await)) });
-        }
-        acquired.await.unwrap_or(Err(sqlx::Error::WorkerCrashed))
-    }
-
     /// Whether an answer that came with this record, from the server at `index`, is of this node's timeline.
     ///
     /// # Errors
@@ -116,7 +101,7 @@ impl Servers {
         let seen = &state.seen[index];
         let is_own = record == Some(state.record.as_str()) && seen.suspected_fork.is_none();
         if !is_own && state.current.is_some() {
-            seen.pool.iter().for_each(super::Pool::report_silence);
+            seen.pool.iter().for_each(Pool::report_silence);
             seen.failed_lookups.failed(OWN_ANSWER, OtherTimeline.to_string());
             return Err(OtherTimeline);
         }

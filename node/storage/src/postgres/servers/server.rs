@@ -18,7 +18,7 @@ use super::pool::Pool;
 use super::probe_error::ProbeError;
 use super::record::TimelineRecord;
 
-/// How long connecting may take.
+/// How long a check waits for a connection.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
 pub(super) struct Server {
@@ -101,8 +101,9 @@ impl Server {
 
     /// Opens a connection outside the pool, as health checks need. Its statements aren't logged, because they run twice
     /// a second.
-    pub(super) async fn connect(&self) -> sqlx::Result<PgConnection> {
-        self.options().disable_statement_logging().connect().await
+    pub(super) fn connect(&self) -> impl Future<Output = sqlx::Result<PgConnection>> + use<> {
+        let options = self.options().disable_statement_logging();
+        async move { options.connect().await }
     }
 
     /// Creates a connection pool. With `primary`, the pool is for writing, and only accepts connections to that primary.

@@ -8,8 +8,9 @@ use sqlx::{Connection, Executor, PgConnection};
 use stint_model::health::warning::Warning;
 use tokio::time::timeout;
 
+use super::logins::Logins;
 use super::pooler;
-use super::probe::{self, Probe};
+use super::probe::Probe;
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use crate::postgres::connection::{code, is_pooler_error};
@@ -48,7 +49,8 @@ pub(super) async fn startup_check(servers: &[Server]) -> Result<Remarks, ProbeEr
 async fn check(server: &Server) -> Result<Vec<Warning>, ProbeError> {
     Probe::new(server).check_once().await?;
     let is_pooled = server.may_be_primary && pooler::detect(server).await;
-    let (mut one, two) = (probe::connect(server).await?, probe::connect(server).await?);
+    let mut one = Logins::new(server).connect().await?;
+    let two = Logins::new(server).connect().await?;
     let warnings = timeout(CONNECT_DEADLINE, check_tables(server, is_pooled, &mut one)).await;
     let warnings = warnings.map_err(|_| ProbeError::slow(&server.name, "it didn't list its tables within 2 s"))??;
     match timeout(CONNECT_DEADLINE, keeps_statements(one, two)).await {

@@ -125,12 +125,12 @@ impl Tracker {
             }
         }
         // If the health check's connection has timed out, the pool's connections probably hang too.
-        if seen.slow_checks > 0 || self.primary().is_some_and(|primary| primary.watched.is_silent()) {
+        if seen.slow_checks > 0 || self.primary().is_some_and(|primary| primary.pool.is_silent()) {
             tracing::warn!(server = %server.name, "connections to the primary don't answer: opening new ones");
             let pool = server.pool(self.pool_size, state.last.map(|(_, lineage)| (lineage, state.record.clone())));
-            self.replace(Some(Primary::new(pool, state.timeline)));
+            self.replace(Some(Primary { pool, timeline: state.timeline }));
         } else if let Some(primary) = self.primary() {
-            primary.pool.set_connect_options(server.options());
+            primary.pool.connections.set_connect_options(server.options());
         }
     }
 
@@ -227,14 +227,14 @@ impl Tracker {
         state.update_primary(index);
         self.update_rotation(state);
         let pool = self.servers[index].pool(self.pool_size, Some((lineage, state.record.clone())));
-        self.install(Some(Primary::new(pool, timeline)));
+        self.install(Some(Primary { pool, timeline }));
     }
 
     fn replace(&self, primary: Option<Primary>) {
         let replaced = std::mem::replace(&mut *self.primary.write(), primary.map(Arc::new));
         if let Some(replaced) = replaced {
             // Callers that still hold the old primary get no more connections, because it may be outdated.
-            replaced.watched.close();
+            replaced.pool.close();
         }
     }
 
@@ -292,8 +292,8 @@ impl Tracker {
             (true, false) => tracing::info!(server = %server.name, "a replica is no longer distant"),
             _ => {}
         }
-        let pool = seen.pool.get_or_insert_with(|| server.pool(self.pool_size, None)).connections.clone();
-        pool.set_connect_options(server.options());
+        let pool = seen.pool.get_or_insert_with(|| server.pool(self.pool_size, None)).clone();
+        pool.connections.set_connect_options(server.options());
         let is_superseded = state.timeline_history.supersede(&seen.record, now);
         ReadReplica {
             index,
@@ -319,7 +319,7 @@ impl Tracker {
             }
             set_connections(&server.number, seen.pool.as_ref().map(|pool| &pool.connections));
         }
-        set_connections("primary", self.primary().as_ref().map(|primary| &primary.pool));
+        set_connections("primary", self.primary().as_ref().map(|primary| &primary.pool.connections));
     }
 
     /// Logs once when a server can't be used, and once when it answers again.

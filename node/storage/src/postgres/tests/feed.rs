@@ -86,7 +86,7 @@ async fn an_emptied_record_continues_above_all_used_numbers() {
 async fn an_empty_record_begins_only_after_the_changes_in_progress() {
     let (store, ()) = fresh().await;
     store.create(vec![plain(1, "https://example.com/")]).await.unwrap();
-    let mut transaction = store.servers.primary().unwrap().pool.begin().await.unwrap();
+    let mut transaction = store.servers.primary().unwrap().pool.connections.begin().await.unwrap();
     sqlx::query("INSERT INTO changes (key, version) VALUES (1, 2)").execute(&mut *transaction).await.unwrap();
     let committing = async {
         until_one_waits(&store).await;
@@ -131,7 +131,7 @@ async fn a_visit_that_another_node_counts_at_the_same_time_is_not_granted_twice(
     let url = database();
     let (store, other) = (open(&url), open(&url));
     store.create(vec![NewLink { reuse: false, ..plain(1, "https://a.example/").limited_to(1, 0) }]).await.unwrap();
-    let mut transaction = other.servers.primary().unwrap().pool.begin().await.unwrap();
+    let mut transaction = other.servers.primary().unwrap().pool.connections.begin().await.unwrap();
     sqlx::query("UPDATE links SET visits = visits + 1").execute(&mut *transaction).await.unwrap();
     let committing = async {
         until_one_waits(&other).await;
@@ -145,7 +145,7 @@ async fn a_visit_that_another_node_counts_at_the_same_time_is_not_granted_twice(
 #[tokio::test]
 async fn an_error_caused_by_a_connection_pooler_names_pgbouncer() {
     let (store, ()) = fresh().await;
-    let pool = &store.servers.primary().unwrap().pool;
+    let pool = &store.servers.primary().unwrap().pool.connections;
     let error = sqlx::raw_sql("EXECUTE prepared_elsewhere").execute(pool).await.map(drop).unwrap_err();
     let StoreError::Unavailable { source, .. } = failed("find a link")(error) else { panic!("it must be retryable") };
     assert!(source.to_string().contains("PgBouncer"), "{source}");

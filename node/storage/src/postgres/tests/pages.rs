@@ -39,7 +39,7 @@ async fn a_page_reads_only_the_links_it_shows() {
     let kept = "SELECT count(*) FROM pg_prepared_statements WHERE statement LIKE '%SELECT links' || '.key%'";
     assert_eq!(number(&store, kept).await, 0, "no plan may be kept for other owners");
 
-    let pool = &store.servers.primary().unwrap().pool;
+    let pool = &store.servers.primary().unwrap().pool.connections;
     let further = OnDomain::Further(DomainId::new(1).unwrap());
     for (owner, domain, index) in [
         (Some(OwnerId(1)), OnDomain::Any, "using links_by_owner"),

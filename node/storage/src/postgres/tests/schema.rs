@@ -9,6 +9,7 @@ use stint_testbed::postgres::fresh_database;
 
 use super::*;
 use crate::migrations;
+use crate::postgres::schema::check_schema;
 
 async fn checked(store: &PgStore) -> Result<(), SchemaError> {
     check_schema(&store.servers.primary().unwrap().pool).await

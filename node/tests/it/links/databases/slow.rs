@@ -5,6 +5,7 @@ pub(crate) mod connecting;
 mod distance;
 mod edits;
 mod forks;
+mod logins;
 mod managed;
 mod privileges;
 mod redis_services;

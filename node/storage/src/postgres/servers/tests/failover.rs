@@ -60,7 +60,7 @@ async fn a_promoted_replica_is_found_and_the_old_primary_is_never_written_to_aga
     assert_eq!(*timelines.borrow_and_update(), Some(2));
     assert_eq!(register.highest.load(Ordering::SeqCst), 2);
     let primary = one.servers.primary().unwrap();
-    sqlx::query("UPDATE lanes SET mark = mark + 1 WHERE lane = 1").execute(&primary.pool).await.unwrap();
+    sqlx::query("UPDATE lanes SET mark = mark + 1 WHERE lane = 1").execute(&primary.pool.connections).await.unwrap();
 
     old.launch();
     for node in [&one, &two] {
@@ -71,7 +71,7 @@ async fn a_promoted_replica_is_found_and_the_old_primary_is_never_written_to_aga
     // A late error from the old primary must not affect the new one.
     one.servers.report_failure(&replaced, &sqlx::Error::Io(std::io::ErrorKind::ConnectionRefused.into()));
     assert_eq!(one.servers.primary().unwrap().timeline, 2);
-    let written = sqlx::query("UPDATE lanes SET mark = 0").execute(&replaced.pool).await;
+    let written = sqlx::query("UPDATE lanes SET mark = 0").execute(&replaced.pool.connections).await;
     assert_matches!(written, Err(sqlx::Error::PoolClosed));
     assert_eq!(marks(&old), "0:7@0 1:100@1 2:0@1");
 
@@ -132,19 +132,19 @@ async fn a_primary_that_returns_unchanged_is_used_without_asking_the_register_ag
     let node = Node::start(&options(&[&server], &[]), Some(&register));
     node.has_primary(&server, 1).await;
     let before = node.servers.primary().unwrap();
-    sqlx::query("SELECT 1").execute(&before.pool).await.unwrap();
+    sqlx::query("SELECT 1").execute(&before.pool.connections).await.unwrap();
 
     register.away.store(true, Ordering::SeqCst);
     let asked = register.asked.load(Ordering::SeqCst);
     server.crash();
-    let error = sqlx::query("SELECT 1").execute(&before.pool).await.unwrap_err();
+    let error = sqlx::query("SELECT 1").execute(&before.pool.connections).await.unwrap_err();
     node.servers.report_failure(&before, &error);
     node.has_none("is unreachable").await;
     server.launch();
     node.has_primary(&server, 1).await;
     assert_eq!(register.asked.load(Ordering::SeqCst), asked);
     let after = node.servers.primary().unwrap();
-    sqlx::query("SELECT 1").execute(&after.pool).await.unwrap();
+    sqlx::query("SELECT 1").execute(&after.pool.connections).await.unwrap();
     let text = node.registry.render();
     assert!(text.contains("stint_db_primary_changes_total 0"), "{text}");
     node.stop().await;

@@ -133,7 +133,8 @@ impl Node {
         let mut ports = Vec::new();
         for _ in 0..4 {
             if let Some(pool) = self.servers.replica() {
-                let row = sqlx::query("SELECT current_setting('port')::integer").fetch_one(&pool).await.unwrap();
+                let row =
+                    sqlx::query("SELECT current_setting('port')::integer").fetch_one(&pool.connections).await.unwrap();
                 ports.push(u16::try_from(row.get::<i32, _>(0)).unwrap());
             }
         }

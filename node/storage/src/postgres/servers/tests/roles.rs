@@ -32,7 +32,8 @@ async fn a_database_made_read_only_for_new_sessions_is_noticed_when_a_write_fail
     // The pool opens its first connection only now. The connection that checks the server is older, so the change
     // doesn't affect it.
     let primary = node.servers.primary().unwrap();
-    let error = sqlx::query("INSERT INTO settings VALUES ('a', 'b')").execute(&primary.pool).await.unwrap_err();
+    let error =
+        sqlx::query("INSERT INTO settings VALUES ('a', 'b')").execute(&primary.pool.connections).await.unwrap_err();
     node.servers.report_failure(&primary, &error);
     assert!(node.servers.primary().is_err(), "the primary is given up immediately");
     node.has_none("read-only").await;

@@ -84,7 +84,7 @@ async fn a_primary_is_given_up_when_it_refuses_and_when_it_is_slow_twice() {
     assert!(tracker.primary().is_none());
 
     let tracker = with_primary();
-    let pool = tracker.primary().unwrap().pool.clone();
+    let pool = tracker.primary().unwrap().pool.connections.clone();
     tracker.record(0, unreachable(false));
     assert!(tracker.primary().is_none() && pool.is_closed());
     assert_eq!(*tracker.timelines().borrow(), None);
