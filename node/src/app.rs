@@ -69,6 +69,7 @@ pub(crate) fn node_name(port: u16) -> String {
 
 /// Starts the tasks with which every process observes itself.
 fn start_telemetry(background: &Tasks, registry: Registry) {
+    registry.set_host(rustix::system::uname().nodename().to_bytes());
     background.start("metrics upkeep", fold_metrics(registry.clone(), background.stopping()));
     background.start_endless("stall watch", stalls::watch(registry));
     background.start_endless("slow statements", report_slow_statements());

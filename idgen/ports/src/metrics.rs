@@ -71,6 +71,8 @@ pub struct ConditionMetrics {
     pub rollback_noticed: Gauge,
     /// When an export of the group was last saved, in Unix seconds. It is 0 before the first one.
     pub exported: Gauge,
+    /// The free space on the disk with this member's data, in bytes.
+    pub free_bytes: Gauge,
 }
 
 /// A gauge for each member, namespace or pool, which is registered when it is first used.

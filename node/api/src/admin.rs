@@ -66,7 +66,7 @@ fn render(admin: &Admin) -> String {
         admin.metrics.set_component(check.name, check.condition == Condition::Healthy);
     }
     if let Some(cluster) = &admin.cluster {
-        measure(&admin.metrics, &cluster.known());
+        measure(&admin.metrics, &cluster.remembered());
     }
     admin.registry.render()
 }
@@ -82,6 +82,9 @@ fn measure(metrics: &AdminMetrics, overview: &Overview) {
     }
     if let Some(database) = &overview.database {
         metrics.set_write_blocker(database.write_blocker.as_ref().map(|write_blocker| write_blocker.cause));
+        if database.primary.is_some() {
+            metrics.set_synchronous(database.is_synchronous);
+        }
     }
 }
 

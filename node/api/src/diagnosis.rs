@@ -4,6 +4,7 @@
 mod advice;
 mod certificates;
 mod losses;
+mod metrics;
 mod promotion;
 mod rollback;
 
@@ -13,6 +14,7 @@ use stint_service::diagnosis::{Feature, FeatureStatus, Finding, Overview};
 use utoipa::ToSchema;
 
 pub use self::advice::{Advice, headroom, short_name};
+pub use self::metrics::export_findings;
 
 /// What works for users, what doesn't, why, and what to do.
 #[derive(Debug, Serialize, ToSchema)]

@@ -1,7 +1,8 @@
 //! The diagnosis: what works for users, and what operators should look at first.
 //!
-//! **Invariant: `stint doctor`, the page "Cluster", `/health` and the metric `stint_works` draw their conclusions from an
-//! [`Overview`], by the same rules.** `node/tests/interop/outages.rs` compares them with what really happens.
+//! **Invariant: `stint doctor`, the page "Cluster", `/health` and the metrics `stint_works` and `stint_finding_rank`
+//! draw their conclusions from an [`Overview`], by the same rules.** `node/tests/interop/outages.rs` compares them with
+//! what really happens.
 
 mod features;
 mod findings;
@@ -76,7 +77,7 @@ pub struct InspectCluster {
     clock: Arc<dyn Clock>,
     /// The last public report, and when it was made.
     public: Mutex<Option<(Duration, Arc<[Check]>)>>,
-    /// What the open pages share.
+    /// What the open pages and the metrics share.
     memory: Mutex<Memory>,
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::http::StatusCode;
 use metrics::Counter;
+use stint_api::diagnosis::export_findings;
 use stint_api::http::access::sessions::Sessions;
 use stint_api::http::limits::LimitedClients;
 use stint_api::http::limits::capacity::Capacity;
@@ -39,7 +40,7 @@ use stint_service::ids::warm_up::WarmUp;
 use stint_service::ids::workers::LeaseWorkers;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::losses::DroppedWork;
-use stint_telemetry::metrics::{HttpMetrics, KeyMetrics, LinkMetrics, Registry, SignInMetrics};
+use stint_telemetry::metrics::{FindingMetrics, HttpMetrics, KeyMetrics, LinkMetrics, Registry, SignInMetrics};
 use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
@@ -128,8 +129,10 @@ pub(super) fn id_api(
         NodeComponents { namespaces: Some(parts.namespaces), snowflakes: parts.snowflakes.clone(), ..parts.known };
     // Every node exports the same series, so that sums over a fleet have a value.
     drop(LinkMetrics::new(registry));
+    let cluster = Arc::new(InspectCluster::new(Arc::new(known), allocator.clone(), health.clone(), clock()));
+    background.start_endless("finding metrics", export_findings(Arc::clone(&cluster), FindingMetrics::new(registry)));
     IdApi {
-        cluster: Arc::new(InspectCluster::new(Arc::new(known), allocator.clone(), health.clone(), clock())),
+        cluster,
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
         witnesses: Arc::clone(&allocator).witnesses(),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),

@@ -25,7 +25,7 @@ use stint_service::links::caches::Tiers;
 use stint_service::links::create::writers::Batching;
 use stint_storage::sqlite::{READERS, SqliteStore};
 use stint_tasks::lifecycle::Tasks;
-use stint_telemetry::metrics::{IdMetrics, Registry, condition_metrics, member_metrics, pool_metrics};
+use stint_telemetry::metrics::{IdMetrics, Registry, condition_metrics, mark_embedded, member_metrics, pool_metrics};
 
 use self::clock_guard::ClockGuard;
 use self::health::watch_health;
@@ -249,6 +249,7 @@ fn start_ids(
 
 fn start_housekeeping(background: &Tasks, registry: &Registry, raft_metrics: MemberMetrics, group: &Arc<Group>) {
     super::start_telemetry(background, registry.clone());
+    mark_embedded(registry);
     group.use_calendar(period_at);
     let kept = Arc::clone(group);
     background.start_endless("allocator upkeep", async move { kept.keep_up().await });

@@ -74,7 +74,11 @@ impl PgStore {
     }
 
     /// Runs `work` on the primary, and retries if the connection breaks. So `work` must be idempotent.
-    async fn run_repeatable<T, F>(&self, operation: &'static str, work: impl Fn(Connection) -> F) -> Result<T, StoreError>
+    async fn run_repeatable<T, F>(
+        &self,
+        operation: &'static str,
+        work: impl Fn(Connection) -> F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {
@@ -82,7 +86,11 @@ impl PgStore {
     }
 
     /// Runs `work`, which must not take effect twice, on the primary. Repeats it only if it certainly had no effect.
-    async fn run_unrepeatable<T, F>(&self, operation: &'static str, work: impl Fn(Connection) -> F) -> Result<T, StoreError>
+    async fn run_unrepeatable<T, F>(
+        &self,
+        operation: &'static str,
+        work: impl Fn(Connection) -> F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
     {

@@ -10,6 +10,7 @@ mod certificate;
 mod clicks;
 mod database;
 mod document;
+mod findings;
 mod http;
 mod ids;
 mod key_failures;
@@ -23,7 +24,7 @@ mod sign_ins;
 mod snowflake;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::hash::Hash;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 
 pub use abandoned::{AbandonedRequests, Port};
@@ -32,6 +33,7 @@ pub use cache::{CacheMetrics, CacheReads};
 pub use clicks::ClickMetrics;
 pub use database::DatabaseMetrics;
 pub use document::document;
+pub use findings::{FindingLabels, FindingMetrics};
 pub use http::{HttpMetrics, Method};
 pub use ids::{FallbackMetrics, IdMetrics};
 pub use key_failures::KeyFailures;
@@ -42,7 +44,7 @@ use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
 use parking_lot::{Mutex, RwLock};
 use process::ProcessMetrics;
-pub use raft::{condition_metrics, member_metrics, pool_metrics, round_trip_metrics};
+pub use raft::{condition_metrics, mark_embedded, member_metrics, pool_metrics, round_trip_metrics};
 pub use resp::RespMetrics;
 pub use sign_ins::SignInMetrics;
 pub use snowflake::{Discard, SnowflakeMetrics};
@@ -124,6 +126,14 @@ impl Registry {
             process.update();
         }
         ProcessMetrics::correct_types(&self.handle().render())
+    }
+
+    /// Exports a number that depends on the host's name, without revealing the name.
+    pub fn set_host(&self, name: &[u8]) {
+        let help = "A number made from the host's name. If it changes, a new container or machine has taken over this \
+                    address, and the node hasn't merely restarted.";
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
+        self.plain_gauge("stint_host_fingerprint", help).set(u32::try_from(hash >> 32).unwrap_or_default());
     }
 
     pub(crate) fn count_stall(&self, stall: std::time::Duration) {

@@ -219,6 +219,8 @@ async fn every_panel_has_data_and_alerts_fire_when_their_fault_occurs() {
 
     let mut all = queries(|_, _| true);
     all.retain(|(_, query)| !ONLY_IN_ID_CLUSTER.iter().any(|part| query.contains(part)));
+    // This fleet has no nginx, and `outages.rs` tests the findings.
+    all.retain(|(panel, query)| !query.starts_with("sum by (use) (rate(stint_proxy") && !panel.ends_with("wrong?"));
     let (of_trouble, of_load): (Vec<_>, Vec<_>) =
         all.into_iter().partition(|(_, query)| ONLY_DURING_PROBLEMS.iter().any(|part| query.contains(part)));
     assert!(of_trouble.len() >= ONLY_DURING_PROBLEMS.len(), "{of_trouble:?}");

@@ -160,6 +160,7 @@ async fn the_doctor_the_page_health_and_the_overview_say_what_really_happens() {
     }
     let colors = async || (overview::uses(&prometheus).await, String::new());
     comes_to((Fault::None, "the overview without any node"), ["fail"; 3], colors).await;
+    overview::has_first_row(&prometheus, "No node reports").await;
 }
 
 async fn compare(
@@ -194,7 +195,7 @@ async fn compare(
     let keeps_traffic = node.admin_client().get("/readyz").await.status == 200;
     assert_eq!(keeps_traffic, fault != Fault::WrongSecret, "{fault:?}");
     comes_to((fault, "the overview"), uses, async || (overview::uses(prometheus).await, String::new())).await;
-    overview::check_causes(prometheus, fault).await;
+    overview::check_causes(prometheus, fault, finding).await;
     let of_new_node = match fault {
         // A new node would have no reserved IDs, and no allocator would confirm its Postgres primary.
         Fault::AllocatorsDown | Fault::IdsUsedUp => json!([ONLY_READS, finding]),

@@ -73,7 +73,7 @@ impl Group {
         }
     }
 
-    /// Updates the metrics of the clocks and the paused namespaces, and logs new pauses; never returns.
+    /// Updates the metrics of the clocks, the disk and the paused namespaces, and logs new pauses; never returns.
     #[expect(clippy::cast_precision_loss, reason = "rounding above 2^53 does no harm")]
     pub async fn report_condition(&self, metrics: &ConditionMetrics) {
         let (mut ticks, mut logged) = (interval(REPORT_INTERVAL), BTreeSet::new());
@@ -93,6 +93,7 @@ impl Group {
             let noticed_ms = self.state.read(|replica| replica.state.noticed_rollback(now_ms).map(|it| it.at_ms));
             metrics.rollback_noticed.set((noticed_ms.unwrap_or(0) / 1_000) as f64);
             metrics.exported.set((self.state.read(|replica| replica.state.exported_at_ms()) / 1_000) as f64);
+            metrics.free_bytes.set(self.free_bytes().map_or(f64::NAN, |bytes| bytes as f64));
             if let Some(namespace) = now_paused.difference(&logged).next() {
                 let paused = now_paused.len();
                 tracing::warn!(

@@ -258,9 +258,10 @@ impl Advice {
                 let whose = if name.is_empty() { "the data directory" } else { short_name(name) };
                 Self::new(
                     "little-space",
-                    DOCTOR,
+                    "stintallocatordiskfilling",
                     format!("the disk of {whose} has only {} MB free", free_bytes / 1_000_000),
-                    "Free some space, or enlarge the disk. Delete nothing in the data directory.",
+                    "Free some space, or enlarge the disk. Delete nothing in the data directory. If a database on the same \
+                     disk fails, a failover won’t help.",
                 )
             }
             Finding::ReplicaUnused { server, error } => Self::new(

@@ -22,6 +22,8 @@ const MIN_HEADROOM: Duration = Duration::from_secs(150);
 const MAX_BEHIND: u64 = 1_000;
 /// A healthy disk has room for several snapshots of the largest size, and their log.
 const MIN_FREE_BYTES: u64 = 200_000_000;
+/// With less, the disk counts as full. Postgres needs 16 MiB for each new file of its log.
+const FULL_BELOW_BYTES: u64 = 50_000_000;
 
 /// Twice the delay that is normal under load.
 const MAX_CLICK_DELAY: Duration = Duration::from_mins(1);
@@ -170,6 +172,14 @@ impl Finding {
         )
     }
 
+    const fn blocks_writes(&self) -> bool {
+        matches!(self, Self::Database(_) | Self::NoNewIds { .. } | Self::OwnAllocatorStopped(_))
+    }
+
+    const fn is_full_disk(&self) -> bool {
+        matches!(self, Self::LittleSpace { free_bytes, .. } if *free_bytes < FULL_BELOW_BYTES)
+    }
+
     /// The check of `/health` that fails if this is the cause of an outage.
     pub(super) const fn component(&self) -> &'static str {
         match self {
@@ -208,7 +218,13 @@ impl Overview {
         // On the machine of such a member, this is why there are no new IDs.
         let mut one_way = self.addresses_of(&self.condition.cannot_call_leader).map(Finding::AllocatorsOneWay);
         findings.extend(one_way.take_if(|_| matches!(self.contact, Some(Contact::Lost(_)))));
-        findings.extend(self.blocked_uses());
+        // A database that shares a full disk looks dead, but promoting a replica would be the wrong repair.
+        let blocked_uses = self.blocked_uses();
+        let mut clocks_and_disks = self.clocks_and_disks();
+        if blocked_uses.iter().any(Finding::blocks_writes) {
+            findings.extend(clocks_and_disks.extract_if(.., |finding| finding.is_full_disk()));
+        }
+        findings.extend(blocked_uses);
         findings.extend(self.paused_patterns().map(|prefix| Finding::PatternPaused {
             prefix: prefix.clone(),
             compact: self.condition.compact_patterns.contains(prefix),
@@ -231,7 +247,7 @@ impl Overview {
         findings.extend(self.status_error.clone().map(Finding::NoClusterStatus));
         findings.extend(self.failed_allocators());
         findings.extend(one_way);
-        findings.extend(self.clocks_and_disks());
+        findings.extend(clocks_and_disks);
         findings.extend(self.bootstrap_flags());
         findings.extend(other_certificates);
         findings.extend(self.database.iter().flat_map(weak_spots));

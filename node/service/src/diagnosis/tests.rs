@@ -147,6 +147,16 @@ fn what_users_notice_comes_first() {
 }
 
 #[test]
+fn a_full_disk_comes_first_if_writes_fail() {
+    let mut overview = healthy();
+    database(&mut overview).write_blocker = Some(write_blocker(Cause::NoPrimary));
+    overview.condition.free_bytes.insert(2, 150_000_000);
+    assert_matches!(overview.findings()[..], [Finding::Database(_), Finding::LittleSpace { .. }]);
+    overview.condition.free_bytes.insert(2, 3_000_000);
+    assert_matches!(overview.findings()[..], [Finding::LittleSpace { .. }, Finding::Database(_)]);
+}
+
+#[test]
 fn lost_allocators_mean_something_else_for_an_embedded_one_and_for_a_lease() {
     let lost = Overview { contact: Some(Contact::Lost(String::new())), ..healthy() };
     assert_eq!(

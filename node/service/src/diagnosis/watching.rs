@@ -1,4 +1,5 @@
-//! The overview for pages that ask every second. They share a trial commit, because each one writes to all disks.
+//! The overview for those who ask again and again. Open pages share a trial commit, because each one writes to all
+//! disks. The metrics make none.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,6 +19,8 @@ pub(super) struct Memory {
     trial: Trial,
     /// The members in the last status.
     members: Vec<Member>,
+    /// The allocators' condition in the last status.
+    condition: Condition,
 }
 
 /// What the last trial has found, and how far the log was at its end.
@@ -33,11 +36,29 @@ struct Trial {
 impl InspectCluster {
     /// Like [`Self::inspect`], but all calls together make at most one trial commit in ten seconds.
     pub async fn watch(&self, _: &Permit<Administer>) -> Overview {
+        self.overview_with(self.shared_status()).await
+    }
+
+    /// Like [`Self::inspect`], but without a trial commit.
+    pub async fn observe(&self) -> Overview {
+        self.overview_with(self.allocator.status_with(&Listed::Refusing)).await
+    }
+
+    /// Like [`Self::known`], with the allocators' last known condition, such as their paused namespaces.
+    pub fn remembered(&self) -> Overview {
+        let condition = self.memory.lock().condition.clone();
+        Overview { condition, ..self.known() }
+    }
+
+    async fn overview_with(
+        &self,
+        status: impl Future<Output = Result<(ClusterStatus, Condition), CoordinationError>>,
+    ) -> Overview {
         let mut overview = Overview { asked_at_ms: self.clock.unix_ms(), ..self.known() };
         if overview.contact.is_none() {
             return overview;
         }
-        let (status, pools) = tokio::join!(self.shared_status(), self.allocator.worker_pools());
+        let (status, pools) = tokio::join!(status, self.allocator.worker_pools());
         let has_answered = pools.is_ok();
         overview.pools = pools.map_or_default(|all| all.pools);
         // The node's own check of the allocators can be two seconds old, which is longer than a failover.
@@ -55,6 +76,7 @@ impl InspectCluster {
         };
         let mut memory = self.memory.lock();
         if let Ok((status, condition)) = status {
+            memory.condition.clone_from(&condition);
             (overview.allocators, overview.condition) = (Some(status), condition);
             let gone = |member| Member { state: MemberState::Unreachable, ..member };
             memory.members = overview.members().into_iter().map(gone).collect();

@@ -115,10 +115,15 @@ async fn requests_without_a_valid_key_never_reach_the_allocators() {
     assert!(operations.len() > 20, "{operations:?}");
     for (method, path) in operations.into_iter().chain(pages) {
         for key in [None, Some("a-key-that-nobody-has")] {
-            let before = allocator.requests();
-            let body = (method == "POST" || method == "PATCH").then(|| json!({}));
-            let (status, _) = send(node.address, &method, &path, key, body).await;
-            assert_eq!(allocator.requests(), before, "{method} {path}, answered {status}");
+            let reaches_them = async || {
+                let before = allocator.requests();
+                let body = (method == "POST" || method == "PATCH").then(|| json!({}));
+                send(node.address, &method, &path, key, body).await;
+                allocator.requests() != before
+            };
+            // The node itself asks for their status every ten seconds, but not during three requests in a row.
+            let always = reaches_them().await && reaches_them().await && reaches_them().await;
+            assert!(!always, "{method} {path}");
         }
     }
     assert!(node.stop().await);

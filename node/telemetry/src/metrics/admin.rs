@@ -33,6 +33,10 @@ impl AdminMetrics {
             "1 for the cause that keeps this node from writing to the database, such as `no-primary` or \
              `no-synchronous-replica`; otherwise 0.",
         );
+        registry.describe_gauge(
+            "stint_db_synchronous",
+            "1 if the commits of the last Postgres primary waited for a replica, otherwise 0.",
+        );
         Self { registry: registry.clone(), ready, components: Arc::default() }
     }
 
@@ -53,6 +57,11 @@ impl AdminMetrics {
             let gauge = self.registry.gauge("stint_db_writes_blocked", &[("cause", cause.name())]);
             gauge.set(u8::from(current == Some(cause)));
         }
+    }
+
+    /// `stint_db_synchronous`: whether commits wait for a replica.
+    pub fn set_synchronous(&self, is_synchronous: bool) {
+        self.registry.gauge("stint_db_synchronous", &[]).set(u8::from(is_synchronous));
     }
 
     /// `stint_component_ok{component}`: 0 while `/readyz` reports a problem with the component, otherwise 1.

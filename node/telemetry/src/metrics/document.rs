@@ -9,9 +9,10 @@ use stint_model::health::certificate::{ServedCertificate, TlsPort};
 use stint_model::values::timestamp::UnixMs;
 
 use super::{
-    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics,
-    IdMetrics, KeyFailures, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics,
-    SignInMetrics, SnowflakeMetrics, condition_metrics, member_metrics, pool_metrics, round_trip_metrics,
+    AbandonedRequests, AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, FindingMetrics,
+    HttpMetrics, IdMetrics, KeyFailures, KeyMetrics, LimitMetrics, LinkMetrics, Method, Registry, RegistryError,
+    RespMetrics, SignInMetrics, SnowflakeMetrics, condition_metrics, mark_embedded, member_metrics, pool_metrics,
+    round_trip_metrics,
 };
 
 const HEAD: &str = "# Metrics
@@ -64,6 +65,10 @@ fn register_all(registry: &Registry) {
     admin.set_component("database", true);
     admin.set_works("redirects", 1.0);
     admin.set_write_blocker(None);
+    admin.set_synchronous(true);
+    FindingMetrics::new(registry).set([("redis-down", "stintredisdown")]);
+    registry.set_host(b"");
+    mark_embedded(registry);
     let _ = SignInMetrics::new(registry);
     let _ = (LinkMetrics::new(registry), LimitMetrics::new(registry), ClickMetrics::new(registry));
     let _ = (CacheMetrics::new(registry), SnowflakeMetrics::new(registry), RespMetrics::new(registry));

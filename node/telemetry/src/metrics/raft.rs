@@ -79,7 +79,7 @@ pub fn pool_metrics(registry: &Registry) -> PoolMetrics {
     }
 }
 
-/// Registers the metrics of a member's clock, the group's time and the paused namespaces.
+/// Registers the metrics of a member's clock and disk, the group's time and the paused namespaces.
 pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
     ConditionMetrics {
         clock_offset: registry.plain_gauge(
@@ -102,7 +102,15 @@ pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
             "stint_raft_exported_timestamp_seconds",
             "When `stint cluster export` last saved an export of the group. 0 if it never has.",
         ),
+        free_bytes: registry
+            .plain_gauge("stint_raft_disk_free_bytes", "The free space on the disk with this member's data."),
     }
+}
+
+/// Marks the allocator of `stint dev`, whose backups include its state.
+pub fn mark_embedded(registry: &Registry) {
+    let help = "1 for the allocator inside `stint dev`, which needs no exports. Other allocators lack this metric.";
+    registry.plain_gauge("stint_raft_is_embedded", help).set(1.0);
 }
 
 /// Registers the metric of the round trips from this member to the others.

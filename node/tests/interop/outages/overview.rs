@@ -1,4 +1,4 @@
-//! Shows the stat panels of the overview dashboard as Grafana does.
+//! Shows the panels of the overview dashboard as Grafana does.
 
 use serde_json::Value;
 use stint_testbed::prometheus::Prometheus;
@@ -29,14 +29,15 @@ pub(super) async fn uses(prometheus: &Prometheus) -> Uses {
 }
 
 /// Checks the panels and alerts that name the cause.
-pub(super) async fn check_causes(prometheus: &Prometheus, fault: Fault) {
-    let (leader, primary) = ("Do the allocators have a leader?", "Is there a Postgres primary?");
+pub(super) async fn check_causes(prometheus: &Prometheus, fault: Fault, finding: &str) {
+    let (primary, down) = ("Is there a Postgres primary?", "How many nodes are down?");
     let (panels, expected, alert): (&[_], _, _) = match fault {
-        Fault::None => (&[leader, "How many alerts are firing?", "How many nodes are down?"], "green", "ShopDown'"),
+        Fault::None => (&[down], "green", "ShopDown'"),
+        Fault::RedisDown => (&[primary], "green", "ShopDown'"),
         Fault::OneReplicaDown => (&[primary], "green", "StintReplicaOut',replica='3',server=~'127.0.0.1:.+'"),
         Fault::BothReplicasDown => (&[primary], "green", "StintWritesBlocked',cause='no-synchronous-replica'"),
         Fault::PrimaryDown => (&[primary], "red", "StintNoPrimary'"),
-        Fault::AllocatorsDown => (&[leader, "How many nodes are down?"], "red", "StintNoLeader'"),
+        Fault::AllocatorsDown => (&[down], "red", "StintNoLeader'"),
         _ => return,
     };
     let alert = format!("ALERTS{{alertname='{alert}}}");
@@ -44,14 +45,38 @@ pub(super) async fn check_causes(prometheus: &Prometheus, fault: Fault) {
     for title in panels {
         comes_to((fault, title), expected.to_owned(), async || (color(prometheus, title).await, String::new())).await;
     }
+    if fault == Fault::None {
+        for title in ["What is wrong?", "Which alerts are firing?"] {
+            let rows = query_of(&panel(title));
+            eventually(&rows, || async { prometheus.query(&rows).await.unwrap().is_empty() }).await;
+        }
+    } else {
+        has_first_row(prometheus, finding).await;
+    }
 }
 
-/// The colour of a panel, with "All" jobs and instances.
-async fn color(prometheus: &Prometheus, title: &str) -> String {
+/// Waits until the table of findings begins with this one. Findings need to last for only two seconds.
+pub(super) async fn has_first_row(prometheus: &Prometheus, kind: &str) {
+    let rows = query_of(&panel("What is wrong?")).replace("30s", "2s");
+    let first = format!("bottomk(1, {rows}) and on (kind) label_replace(vector(1), 'kind', '{kind}', '', '')");
+    eventually(&first, || async { !prometheus.query(&first).await.unwrap().is_empty() }).await;
+}
+
+fn panel(title: &str) -> Value {
     let board: Value = serde_json::from_slice(&std::fs::read("../dashboards/overview.json").unwrap()).unwrap();
-    let panel = board["panels"].as_array().unwrap().iter().find(|panel| panel["title"] == title).expect(title);
+    board["panels"].as_array().unwrap().iter().find(|panel| panel["title"] == title).expect(title).clone()
+}
+
+/// A panel's query, with "All" jobs and instances.
+fn query_of(panel: &Value) -> String {
+    panel["targets"][0]["expr"].as_str().unwrap().replace("$job", ".+").replace("$instance", ".+")
+}
+
+/// The colour of a stat panel.
+async fn color(prometheus: &Prometheus, title: &str) -> String {
+    let panel = panel(title);
     let (target, field) = (&panel["targets"][0], &panel["fieldConfig"]["defaults"]);
-    let query = target["expr"].as_str().unwrap().replace("$job", ".+").replace("$instance", ".+");
+    let query = query_of(&panel);
     // For a range query, Grafana shows the last value, however old it is.
     let query = if target["instant"] == true { query } else { format!("last_over_time(({query})[1h:1s])") };
     let steps = field["thresholds"]["steps"].as_array().unwrap();

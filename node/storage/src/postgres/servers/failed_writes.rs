@@ -54,6 +54,17 @@ impl FailedWrites {
             .then_some(write_blocker)
     }
 
+    /// Names the full disk as the cause if the primary has disappeared right after it. Postgres stops when it can't
+    /// write its log, and its replicas usually have disks of the same size, or the same disk.
+    pub(super) fn explain(&self, outage: WriteBlocker, timeline: u32) -> WriteBlocker {
+        match self.write_blocker(timeline) {
+            Some(WriteBlocker { cause: Cause::DiskFull, detail }) if outage.cause == Cause::NoPrimary => {
+                WriteBlocker { cause: Cause::DiskFull, detail: format!("{detail}; now {}", outage.detail) }
+            }
+            _ => outage,
+        }
+    }
+
     fn note(&self, timeline: u32, cause: Cause, error: &sqlx::Error) {
         let write_blocker = WriteBlocker { cause, detail: error.to_string() };
         *self.0.lock() = Some(Failure { at: Instant::now(), timeline, write_blocker });
@@ -73,6 +84,17 @@ mod tests {
         assert!(failed.write_blocker(1).is_some());
         failed.note_new_links();
         assert_eq!(failed.write_blocker(1), None);
+    }
+
+    #[tokio::test]
+    async fn a_primary_that_stops_after_its_disk_was_full_is_reported_as_full() {
+        let failed = FailedWrites::default();
+        let outage = WriteBlocker { cause: Cause::NoPrimary, detail: "it is unreachable".to_owned() };
+        assert_eq!(failed.explain(outage.clone(), 1), outage);
+        failed.note(1, Cause::DiskFull, &sqlx::Error::RowNotFound);
+        let explained = failed.explain(outage, 1);
+        assert_eq!(explained.cause, Cause::DiskFull);
+        assert!(explained.detail.ends_with("; now it is unreachable"), "{explained:?}");
     }
 
     #[tokio::test]

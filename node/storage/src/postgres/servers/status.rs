@@ -77,7 +77,7 @@ impl Servers {
         Database {
             can_read: self.is_admitted() && (primary.is_some() || !self.tracker.rotation().is_empty()),
             write_blocker: problem
-                .map(|detail| WriteBlocker { cause, detail })
+                .map(|detail| self.failed_writes.explain(WriteBlocker { cause, detail }, state.timeline))
                 .or_else(|| self.write_blocker_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
             is_synchronous: state.is_synchronous(),

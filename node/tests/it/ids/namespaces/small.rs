@@ -105,7 +105,8 @@ async fn a_restore_or_a_repair_pauses_a_small_namespace_until_an_operator_names_
         assert_eq!(client.patch(ORDERS, &json!({ "max": u32::MAX, "floor": 2_000 })).await.json()["paused"], true);
         client.post("/api/v1/ids", &json!({ "namespace": "orders" })).await.problem(409, "namespace-paused");
         eventually("the metric", || async {
-            dev.admin_client().get("/metrics").await.text().contains("\nstint_id_namespaces_paused 1\n")
+            let metrics = dev.admin_client().get("/metrics").await.text().to_owned();
+            metrics.contains("\nstint_id_namespaces_paused 1\n") && metrics.contains("stint_works{use=\"ids\"} 0.5\n")
         })
         .await;
         let environment = [("STINT_SERVER", dev.base.as_str()), ("STINT_KEY", &dev.key)];
