@@ -244,19 +244,28 @@ tests:
           - {labels: '{alertname="StintExportOld",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 79h, exp_samples: []}
 
+  # A rollback at 10 min, and a second one at 60 min.
   - name: StintRollbackNoticed
     interval: 15s
     input_series:
       - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
       - series: 'stint_raft_rollback_noticed_timestamp_seconds{job="stint-allocator",instance="a1:9464"}'
-        values: '0x40 1800000000x40 0x40'
+        values: '0x40 1800000000x200 1800003000x40 0x40'
     promql_expr_test:
       - {expr: *firing, eval_time: 9m, exp_samples: []}
       - expr: *firing
         eval_time: 12m
         exp_samples:
           - {labels: '{alertname="StintRollbackNoticed",severity="page"}', value: 1}
-      - {expr: *firing, eval_time: 23m, exp_samples: []}
+      - expr: *firing
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="StintRollbackNoticed",severity="ticket"}', value: 1}
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="StintRollbackNoticed",severity="page"}', value: 1}
+      - {expr: *firing, eval_time: 75m, exp_samples: []}
 
   # The member is restarted at 20 min, which resets its counter. The alert must continue.
   - name: StintAuditViolation

@@ -21,6 +21,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintNoPrimary",severity="page"}', value: 1}
 
+  # The allocators are down, so nodes can't confirm the primary. After ten minutes, the primary dies too.
+  - name: StintNoPrimary isn't caused by dead allocators
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x80'}
+      - {series: 'stint_db_primary_timeline{job="stint-shortener",instance="s1:9464"}', values: '0x80'}
+      - {series: 'stint_db_writes_blocked{job="stint-shortener",instance="s1:9464",cause="primary-unconfirmed"}', values: '1x40 0x40'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="StintWritesBlocked",severity="page"}', value: 1}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="StintNoPrimary",severity="page"}', value: 1}
+
   - name: StintNodeWithoutPrimary
     interval: 15s
     input_series:

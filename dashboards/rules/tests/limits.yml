@@ -23,3 +23,15 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintVisitorsRefused",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 140m, exp_samples: []}
+
+  - name: StintVisitorsRefused counts what nginx refuses
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x80'}
+      - {series: 'stint_http_requests_total{job="stint-shortener",instance="s1:9464",route="/{code}",method="GET",status="302"}', values: '0+150x80'}
+      - {series: 'stint_proxy_refusals_total{job="nginx",instance="nginx:9113",use="redirects"}', values: '0+90x80'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="StintVisitorsRefused",severity="ticket"}', value: 1}

@@ -250,6 +250,10 @@ tests:
     input_series:
       - {series: 'process_start_time_seconds{job="stint-shortener",instance="s1"}', values: '1x2 46x2 91x2 136x2 181x100'}
       - {series: 'process_start_time_seconds{job="stint-shortener",instance="s2"}', values: '1x4 _ 80x19 _ 390x100'}
+      - {series: 'stint_host_fingerprint{job="stint-shortener",instance="s1"}', values: '7x112'}
+      # Three rolls, whose new containers get the same address.
+      - {series: 'process_start_time_seconds{job="stint-shortener",instance="s3"}', values: '1x8 136x8 271x8 406x100'}
+      - {series: 'stint_host_fingerprint{job="stint-shortener",instance="s3"}', values: '1x8 2x8 3x8 4x100'}
       - {series: 'process_start_time_seconds{job="postgres",instance="p"}', values: '0+15x100'}
     promql_expr_test:
       - expr: &restarting count by (alertname, severity, instance) (ALERTS{alertname="StintNodeRestarting",alertstate="firing"})

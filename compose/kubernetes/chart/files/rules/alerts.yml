@@ -197,8 +197,13 @@ groups:
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnodedown'
 
       # A node that is back within seconds escapes StintNodeDown. A rolling upgrade and its rollback restart it only twice.
+      # A new container often gets the address of a removed one, which is no restart.
       - alert: StintNodeRestarting
-        expr: changes(process_start_time_seconds{job=~"stint-.+"}[15m]) >= 3
+        expr: >-
+          (
+            changes(process_start_time_seconds{job=~"stint-.+"}[15m]) - changes(stint_host_fingerprint[15m])
+            or changes(process_start_time_seconds{job=~"stint-.+"}[15m])
+          ) >= 3
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.job }} {{ $labels.instance }} has restarted {{ $value }} times in 15 minutes"
@@ -624,6 +629,21 @@ groups:
             stops.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintsnapshotbehind'
 
+      # The doctor warns from the same size on. The forecast needs six hours of samples.
+      - alert: StintAllocatorDiskFilling
+        expr: >-
+          stint_raft_disk_free_bytes < 200e6
+          or stint_raft_disk_free_bytes
+            and predict_linear(stint_raft_disk_free_bytes[6h], 86400) < 0 and stint_raft_disk_free_bytes offset 6h
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is filling up: {{ $value | humanize }}B are free"
+          description: >-
+            The disk is nearly full, or will be within a day. The allocator then stops, and so does a database on the
+            same disk.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintallocatordiskfilling'
+
       - alert: StintStampsRefused
         expr: sum by (job, instance) (increase(stint_raft_stamps_refused_total[15m])) > 0
         labels: {severity: ticket}
@@ -663,7 +683,7 @@ groups:
             Requests for their IDs get 409, until an operator resumes them above all IDs that were issued.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnamespacepaused'
 
-      # One daily export was missed. A group that was never exported may have another kind of backup.
+      # One daily export was missed.
       - alert: StintExportOld
         expr: time() - (max(last_over_time(stint_raft_exported_timestamp_seconds[45s])) > 0) > 36 * 3600
         labels: {severity: ticket}
@@ -673,8 +693,41 @@ groups:
             After a loss of data, a restore would lack the namespaces and settings of that time.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintexportold'
 
+      # A group doesn't know its age, so Prometheus must have seen it two days ago. The backups of `stint dev` include
+      # its allocator.
+      - alert: StintNeverExported
+        expr: >-
+          max(max_over_time(stint_raft_exported_timestamp_seconds[2d])) == 0
+          and max(last_over_time(stint_raft_exported_timestamp_seconds[1d] offset 2d))
+          and max(stint_raft_exported_timestamp_seconds unless stint_raft_is_embedded)
+        labels: {severity: ticket}
+        annotations:
+          summary: The allocators have run for two days, and were never exported
+          description: >-
+            If most of their disks are lost, all namespaces and their settings must be rebuilt by hand, and scrambled
+            ones can't be continued.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintneverexported'
+
+      # The allocators report a rollback for a day, also after its repair. It pages for the first half hour in which
+      # Prometheus sees it, which is one notification, and is a ticket afterwards.
       - alert: StintRollbackNoticed
-        expr: max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s])) > 0
+        expr: >-
+          max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s])) > 0
+          and max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s]))
+            == max(max_over_time(stint_raft_rollback_noticed_timestamp_seconds[1d] offset 30m))
+        labels: {severity: ticket}
+        annotations:
+          summary: "The allocators were rolled back, and recovered at {{ $value | humanizeTimestamp }}"
+          description: >-
+            If you have restarted the services and looked for duplicates, nothing is left to do. This ends a day after
+            the rollback.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintrollbacknoticed'
+
+      - alert: StintRollbackNoticed
+        expr: >-
+          max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s])) > 0
+          unless max(last_over_time(stint_raft_rollback_noticed_timestamp_seconds[45s]))
+            == max(max_over_time(stint_raft_rollback_noticed_timestamp_seconds[1d] offset 30m))
         labels: {severity: page}
         annotations:
           summary: "The allocators were rolled back, and recovered at {{ $value | humanizeTimestamp }}"
@@ -697,9 +750,12 @@ groups:
   # --- Database, cache --------------------------------------------------------------------------------------------------
   - name: stint-data
     rules:
-      # Nodes find a promoted replica within a second, so no successful failover takes a minute.
+      # Nodes find a promoted replica within a second, so no successful failover takes a minute. If the primary
+      # answers all nodes, and only the allocators can't confirm it, StintWritesBlocked fires instead.
       - alert: StintNoPrimary
-        expr: max(last_over_time(stint_db_primary_timeline[45s])) == 0
+        expr: >-
+          max(last_over_time(stint_db_primary_timeline[45s])) == 0
+          unless min(last_over_time(stint_db_writes_blocked{cause="primary-unconfirmed"}[45s])) == 1
         for: 1m
         labels: {severity: page}
         annotations:
@@ -759,6 +815,19 @@ groups:
             Nodes now write to a replica that was promoted. With asynchronous replication, the last changes before the
             promotion may be lost.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintprimarychanged'
+
+      # Other setups may choose asynchronous replication. So this needs a target with the label `replication`, which
+      # the Compose fleet has.
+      - alert: StintReplicationAsynchronous
+        expr: >-
+          max(last_over_time(stint_db_synchronous[45s])) == 0
+          and count(last_over_time(up{replication="synchronous"}[45s]))
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The primary confirms changes without a replica
+          description: If the primary is lost now, so are the latest links, although their creation was confirmed.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintreplicationasynchronous'
 
       # Nodes stop reading from a replica that is 30 s behind, so 10 s leave time to act. The lag of a replica that
       # isn't read is outdated, so it doesn't count.
@@ -903,13 +972,13 @@ groups:
       # These responses only exist if a rate limit is set. Normal visitors hardly ever exceed it.
       - alert: StintVisitorsRefused
         expr: >-
-          sum(rate(stint_http_requests_total{route="/{code}",status="429"}[3m]))
-            / sum(rate(stint_http_requests_total{route="/{code}"}[3m])) > 0.05
+          sum(rate(stint_http_requests_total{route="/{code}",status="429"}[3m]) or rate(stint_proxy_refusals_total{use="redirects"}[3m]))
+            / sum(rate(stint_http_requests_total{route="/{code}"}[3m]) or rate(stint_proxy_refusals_total{use="redirects"}[3m])) > 0.05
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests for links exceed a rate limit"
           description: >-
-            These requests get 429. Either somebody is guessing codes, or many clients have the same address, for
+            These requests get 429, from a node or from nginx. Either somebody is guessing codes, or many clients have the same address, for
             example because their proxy isn't in http.trusted_proxies.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintvisitorsrefused'
