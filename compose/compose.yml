@@ -111,7 +111,7 @@ services:
     stop_signal: SIGQUIT
     stop_grace_period: 40s
     # Compose doesn't see changes in nginx/. A higher number makes `up` replace the container.
-    labels: { stint.revision: "2" }
+    labels: { stint.revision: "3" }
     depends_on: [shortener]
     networks: [edge, backend]
     ports:
@@ -151,12 +151,13 @@ services:
     # A shortener that is told to stop serves requests for drain_delay, then finishes open ones. Whatever takes longer
     # than shutdown_deadline is cut off. Docker must wait longer than that.
     stop_grace_period: 40s
+    # A running fleet works without Redis or one allocator, so the start doesn't wait for them either.
     depends_on:
       migrate: { condition: service_completed_successfully }
-      redis: { condition: service_healthy }
-      allocator-1: { condition: service_healthy }
-      allocator-2: { condition: service_healthy }
-      allocator-3: { condition: service_healthy }
+      redis: { condition: service_started }
+      allocator-1: { condition: service_started }
+      allocator-2: { condition: service_started }
+      allocator-3: { condition: service_started }
     networks: [edge, backend]
     secrets: [database_url, redis_url, cluster_secret, code_key, admin_key]
     environment:
@@ -258,10 +259,8 @@ services:
     restart: "no"
     mem_limit: 256m
     cpus: 0.5
-    depends_on:
-      postgres-primary: { condition: service_healthy }
-      postgres-replica-1: { condition: service_healthy }
-      postgres-replica-2: { condition: service_healthy }
+    # Any of the three can be the primary, and the others may be down. So `up` waits for it, and not Compose.
+    depends_on: [postgres-primary, postgres-replica-1, postgres-replica-2]
     secrets: [database_url]
     environment:
       <<: *log-environment

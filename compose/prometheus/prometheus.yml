@@ -45,7 +45,7 @@ scrape_configs:
     static_configs:
       - targets: ["redis-exporter:9121"]
 
-  # When its certificate expires.
+  # When its certificate expires, and how many requests exceed its limits.
   - job_name: nginx
     static_configs:
       - targets: ["nginx:9113"]
@@ -53,3 +53,5 @@ scrape_configs:
   - job_name: prometheus
     static_configs:
       - targets: ["localhost:9090"]
+        # With this label on any target, asynchronous replication causes a ticket (StintReplicationAsynchronous).
+        labels: { replication: synchronous }
