@@ -65,11 +65,6 @@ pub(crate) fn date_field(moment: UnixMs) -> String {
     moment.to_string().split('T').next().unwrap_or_default().to_owned()
 }
 
-/// The last moment of a day from `<input type="date">`, as the API expects it. A link works until then.
-pub fn end_of_day(date: &str) -> String {
-    format!("{date}T23:59:59.999Z")
-}
-
 /// A URL as people write it, without its scheme.
 pub fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
@@ -120,8 +115,8 @@ mod tests {
 
     #[test]
     fn a_link_that_works_until_a_day_works_until_its_end() {
-        let end: UnixMs = end_of_day("2027-05-31").parse().unwrap();
-        assert_eq!((day(end), date_field(end)), ("31 May 2027".to_owned(), "2027-05-31".to_owned()));
+        let end: UnixMs = "2027-05-31T23:59:59.999Z".parse().unwrap();
+        assert_eq!(day(end), "31 May 2027");
         assert_eq!(day(UnixMs::new(end.get() + 1).unwrap()), "1 June 2027");
         assert_eq!(day(UnixMs::MAX), "31 December 9999");
     }

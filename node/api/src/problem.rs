@@ -24,6 +24,7 @@ pub use failures::Failures;
 use http::StatusCode;
 pub(crate) use refusals::{Key, Refused};
 use stint_idgen::allocator::NamespaceName;
+use stint_model::access::person::Team;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::access::limits::Excess;
 pub(crate) use waits::{SLOW, Wait, WaitEnd};
@@ -49,12 +50,14 @@ pub struct Problem {
 /// What the page for a visitor shows of a problem. Its other words are in the visitor's language.
 #[derive(Clone, Debug)]
 pub(crate) enum PageData {
-    /// The site from which the visitor came, for the form that asks for a password.
-    Origin(String),
+    /// The page asks for the link's password. It keeps the site from which the visitor came.
+    Password(Option<String>),
     /// When the link begins or has ceased to work.
     Time(UnixMs),
     /// Why the link is disabled, in its owner's words.
     Reason(String),
+    /// The link belongs to this other team of the person. `next` is the path of its page.
+    OtherTeam { team: Team, next: String },
 }
 
 impl Problem {

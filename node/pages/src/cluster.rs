@@ -12,7 +12,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use stint_api::diagnosis::{Diagnosis, Verdict};
-use stint_api::format::{sentence, time};
+use stint_api::format::sentence;
 use stint_api::http::error::Problem;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
@@ -42,7 +42,7 @@ async fn show(State(api): State<Arc<IdApi>>, session: Session) -> Result<Respons
     let layout = Layout::new(&api, Some(&session), Section::Cluster);
     let overview = api.cluster.watch(&session.permit()?).await;
     let now_ms = api.clock.unix_ms();
-    let (mut diagnosis, panels) = (Diagnosis::from(&overview), panels(&overview, now_ms));
+    let (mut diagnosis, panels) = (Diagnosis::from(&overview), panels(&overview, now_ms, &session.zone));
     let awaits_election =
         overview.awaits_election() && diagnosis.findings.first().is_some_and(|worst| worst.kind == "allocators-down");
     if awaits_election {
@@ -51,6 +51,6 @@ async fn show(State(api): State<Arc<IdApi>>, session: Session) -> Result<Respons
         let summary = "The leader doesn’t answer at the moment.".to_owned();
         diagnosis = Diagnosis { status: Verdict::Warn, summary, spare: None, ..diagnosis };
     }
-    let time = time(UnixMs::from_clock(now_ms));
+    let time = session.zone.time(UnixMs::from_clock(now_ms));
     Ok(page(StatusCode::OK, &ClusterPage { layout, diagnosis, awaits_election, panels, time }))
 }

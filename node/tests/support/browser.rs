@@ -55,8 +55,19 @@ impl Browser {
         Self { cookie: self.cookie.clone(), ..Self::new(client) }
     }
 
+    /// This browser, after a page's script has told the server its time zone.
+    pub(crate) fn in_zone(&self, zone: &str) -> Self {
+        Self { cookie: format!("{}; stint_zone={zone}", self.cookie), ..self.clone() }
+    }
+
     pub(crate) async fn open(&self, path: &str) -> Response {
         checked(self.client.get_with(path, &[PAGES, ("cookie", self.cookie.as_str())]).await)
+    }
+
+    /// The status of a response that may never end, such as a stream.
+    pub(crate) async fn status_of(&self, path: &str) -> u16 {
+        let request = self.client.request(Method::HEAD, path, &[("cookie", self.cookie.as_str())], Body::empty());
+        self.client.send(request).await.status.as_u16()
     }
 
     /// Submits a form of one of the server's pages.
@@ -127,4 +138,13 @@ pub(crate) fn addresses(page: &Response) -> Vec<String> {
     let values = |attribute| page.text().split(attribute).skip(1).filter_map(|rest| rest.split('"').next());
     let values = [" href=\"", " src=\"", " action=\""].into_iter().flat_map(values);
     values.map(|value| decode_html_entities(value).into_owned()).collect()
+}
+
+/// Checks that a page has each of these texts.
+#[track_caller]
+pub(crate) fn assert_says(page: &Response, texts: &[&str]) {
+    let html = decode_html_entities(page.text());
+    for text in texts {
+        assert!(html.contains(text), "`{text}` is missing ({}): {html}", page.status);
+    }
 }

@@ -29,7 +29,7 @@ pub(crate) use stint_testbed::{
     DEADLINE, away_from_midnight, countries, eventually, faketime, faults, free_address, let_pass,
 };
 
-pub(crate) use self::browser::{Browser, addresses};
+pub(crate) use self::browser::{Browser, addresses, assert_says};
 pub(crate) use self::cluster::{Cluster, SECRET, create_orders, draw, last_line};
 pub(crate) use self::node::{TestNode, open};
 pub(crate) use self::page::{commands, shell};

@@ -20,12 +20,15 @@ use serde::{Deserialize, Deserializer};
 use stint_idgen::allocator::NamespaceName;
 use stint_model::access::identity::{Credential, Identity};
 use stint_model::access::permit::{Permit, Right};
-use stint_model::access::{ApiKeyHash, Caller, Scope};
+use stint_model::access::person::Team;
+use stint_model::access::{ApiKeyHash, Caller, OwnerId, Scope};
+use stint_model::values::label::Title;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::access::author::Author;
 use stint_service::access::keys::Checked;
 use stint_service::access::limits::Allowance;
 use stint_service::links::create::creator::{Creator, Interruption};
+use url::form_urlencoded;
 
 pub use self::body::{JsonBody, content_type, read_body, read_json, read_upload, wrong_content_type};
 pub use self::json::{parse_object, parse_posted};
@@ -216,7 +219,24 @@ pub(super) async fn find_session(parts: &Parts, api: &IdApi) -> Result<Option<(C
     }
     let now = UnixMs::from_clock(api.clock.unix_ms());
     let Some(ticket) = api.sessions.find(&parts.headers, now) else { return Ok(None) };
-    Ok(identify(parts, api, &ticket.credential).await?.map(|checked| (checked, ticket)))
+    let Some(checked) = identify(parts, api, &ticket.credential).await? else { return Ok(None) };
+    let Some(id) = team_of_page(parts).filter(|id| *id != checked.identity.caller.owner) else {
+        return Ok(Some((checked, ticket)));
+    };
+    // The name is only a stand-in. Checking the credential looks it up.
+    let credential = ticket.credential.in_team(Team { id, name: Title::from_stored(format!("#{}", id.0)) });
+    let checked = identify(parts, api, &credential).await?.ok_or_else(|| {
+        Problem::new(ProblemKind::Forbidden, "you opened this page in a team to which you no longer belong; reload it")
+    })?;
+    Ok(Some((checked, Ticket { credential, ..ticket })))
+}
+
+/// The team that a page's download or refresh names in `in_team`. All tabs share one session, so its current team may
+/// be another one by now. Forms name their team in their token instead.
+fn team_of_page(parts: &Parts) -> Option<OwnerId> {
+    let query = parts.uri.query().filter(|_| parts.method.is_safe())?;
+    let (_, id) = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "in_team")?;
+    id.parse().ok().map(OwnerId).filter(|id| *id != OwnerId::ANONYMOUS)
 }
 
 /// Finds the caller with this credential. `None` if it doesn't work.

@@ -10,18 +10,20 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use serde::Deserialize;
-use stint_api::format::{day, end_of_day, sentence};
+use stint_api::format::sentence;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::parse_field;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::{Note, SealedNote};
 use stint_api::http::html::session::Session;
+use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::access::person::Person;
 use stint_model::access::ports::key_store::KeyRecord;
 use stint_model::access::{ApiKey, Scope, Scopes};
 use stint_model::values::label::Title;
+use stint_model::values::local_time;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::access::keys::NewEnd;
 use stint_service::access::keys::of_teams::{TeamKeyError, may_give, version};
@@ -121,7 +123,7 @@ async fn create(
     let by = session.permit()?;
     let scopes = form.scope.iter().map(|scope| parse_field::<Scope>("scope", scope));
     let scopes = scopes.collect::<Result<Scopes, _>>()?;
-    match (form.name.trim().parse::<Title>(), scopes.is_empty(), expiry(&api, &form.until)) {
+    match (form.name.trim().parse::<Title>(), scopes.is_empty(), expiry(&api, &form.until, &session.zone)) {
         (Ok(name), false, Ok(expires_at)) => {
             let (key, record) = api.keys.create_in_team(&by, name, scopes, expires_at).await?;
             Ok(reveal(&api, &session, format!("This is the API key “{}”.", record.name), &key))
@@ -152,7 +154,7 @@ async fn act(
         let record = api.keys.revoke_in_team(&by, id).await?;
         return Ok(Note::saying(format!("The API key “{}” is revoked.", record.name)).send_to(&api, &session, PATH));
     }
-    let end = match (expiry(&api, &form.until), &form.never) {
+    let end = match (expiry(&api, &form.until, &session.zone), &form.never) {
         (Ok(Some(_)), Some(_)) => Err("Either choose a day, or tick the box below."),
         (Ok(None), Some(_)) => Ok(NewEnd::Never),
         (until, _) => until.map(|until| until.map_or(NewEnd::Same, NewEnd::At)),
@@ -163,7 +165,8 @@ async fn act(
             Err(error @ TeamKeyError::Stale) => (StatusCode::CONFLICT, None, Some(sentence(&error.to_string()))),
             rotated => {
                 let (key, KeyRecord { name, expires_at, .. }) = rotated?;
-                let end = expires_at.map_or_else(|| "has no end".to_owned(), |end| format!("works until {}", day(end)));
+                let end = expires_at
+                    .map_or_else(|| "has no end".to_owned(), |end| format!("works until {}", session.zone.day(end)));
                 let text =
                     format!("This is the new API key “{name}”. It {end}. The old one stops working within a day.");
                 return Ok(reveal(&api, &session, text, &key));
@@ -183,11 +186,12 @@ fn key_id(number: Number) -> Result<i64, TeamKeyError> {
 }
 
 /// Parses the field "Works until" as the end of that day. `None` if the field is empty.
-fn expiry(api: &Api, until: &str) -> Result<Option<UnixMs>, &'static str> {
+fn expiry(api: &Api, until: &str, zone: &Zone) -> Result<Option<UnixMs>, &'static str> {
     if until.is_empty() {
         return Ok(None);
     }
-    let end = end_of_day(until).parse::<UnixMs>().ok().filter(|end| *end > UnixMs::from_clock(api.clock.unix_ms()));
+    let end = until.parse().ok().and_then(|day| local_time::end_of_day(day, &zone.0));
+    let end = end.filter(|end| *end > UnixMs::from_clock(api.clock.unix_ms()));
     end.map(Some).ok_or(WRONG_DAY)
 }
 
@@ -195,7 +199,13 @@ impl KeysPage {
     async fn load(api: &Api, session: &Session, form: NewKeyForm) -> Result<Self, Problem> {
         let by = session.permit()?;
         let people = visible_people(api, session).await?;
-        let keys = api.keys.of_team(&by).await?.into_iter().map(|key| KeyRow::with_maker(key, &people)).collect();
+        let keys = api
+            .keys
+            .of_team(&by)
+            .await?
+            .into_iter()
+            .map(|key| KeyRow::with_maker(key, &people, &session.zone))
+            .collect();
         let scopes = SCOPES.into_iter().filter(|(scope, _)| may_give(&by, Scopes::only(*scope)));
         let is_ticked = |scope: Scope| form.scope.iter().any(|ticked| ticked == scope.as_str());
         let scopes = scopes.map(|(scope, text)| (scope.as_str(), text, is_ticked(scope))).collect();
@@ -209,8 +219,8 @@ impl KeyPage {
         let key = api.keys.find_in_team(&session.permit()?, id).await?;
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::People),
-            own_last_day: key.own_expires_at.map(day),
-            key: KeyRow::with_maker(key, &visible_people(api, session).await?),
+            own_last_day: key.own_expires_at.map(|end| session.zone.day(end)),
+            key: KeyRow::with_maker(key, &visible_people(api, session).await?, &session.zone),
             until: String::new(),
             is_endless: false,
             until_error: None,
@@ -227,20 +237,19 @@ async fn visible_people(api: &Api, session: &Session) -> Result<Vec<Person>, Pro
 }
 
 impl KeyRow {
-    fn with_maker(record: KeyRecord, people: &[Person]) -> Self {
+    fn with_maker(record: KeyRecord, people: &[Person], zone: &Zone) -> Self {
         let maker = match record.made_by {
             Some(id) => {
                 people.iter().find(|person| person.id == id).map_or("somebody outside this team", Person::label)
             }
             None => "the admin key, or somebody who was removed",
         };
-        let row = Self::from(record);
+        let row = Self::new(record, zone);
         Self { dates: format!("{} Made by {maker}.", row.dates), ..row }
     }
-}
 
-impl From<KeyRecord> for KeyRow {
-    fn from(record: KeyRecord) -> Self {
+    pub(super) fn new(record: KeyRecord, zone: &Zone) -> Self {
+        let day = |moment| zone.day(moment);
         let used =
             record.last_used_at.map_or_else(|| "never used".to_owned(), |at| format!("last used on {}", day(at)));
         let until = record.expires_at.map_or_default(|end| format!(" Works until {}.", day(end)));

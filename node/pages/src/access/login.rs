@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use serde::Deserialize;
-use stint_api::format::{day, sentence};
+use stint_api::format::sentence;
 use stint_api::http::access::sessions::Ticket;
 use stint_api::http::account;
 use stint_api::http::error::{Problem, ProblemKind};
@@ -20,6 +20,7 @@ use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::cookie;
 use stint_api::http::html::session::Session;
 use stint_api::http::html::token::Token;
+use stint_api::http::site::zone::Zone;
 use stint_api::http::state::{Api, IdApi};
 use stint_model::access::ApiKeyHash;
 use stint_model::access::identity::{Credential, SESSION_LIFETIME};
@@ -137,19 +138,21 @@ impl Login {
 
 async fn show(State(site): State<Arc<Site>>, headers: HeaderMap, Query(wanted): Query<Wanted>) -> Response {
     let ended = match site.api.sessions.find(&headers, now(&site.api)) {
-        Some(Ticket { credential: Credential::Key { hash, .. }, .. }) => why_ended(&site, hash).await,
+        Some(Ticket { credential: Credential::Key { hash, .. }, .. }) => {
+            why_ended(&site, hash, &Zone::of_browser(&headers)).await
+        }
         _ => None,
     };
     let login = Login::new(&site, wanted.next, (wanted.with != "key").then(String::new)).await;
     page(StatusCode::OK, &Login { is_unsaved: wanted.unsaved.is_some(), ended, ..login })
 }
 
-async fn why_ended(site: &Site, key: ApiKeyHash) -> Option<String> {
+async fn why_ended(site: &Site, key: ApiKeyHash, zone: &Zone) -> Option<String> {
     let (what, at) = match site.database.as_ref()?.keys.end_of(key).await.ok()?? {
         KeyEnd::Revoked(at) => ("was revoked", at),
         KeyEnd::Expired(at) => ("expired", at),
     };
-    Some(format!("Your API key {what} on {}. Ask an admin of your team for a new one.", day(at)))
+    Some(format!("Your API key {what} on {}. Ask an admin of your team for a new one.", zone.day(at)))
 }
 
 async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Request) -> Result<Response, Problem> {
@@ -182,7 +185,7 @@ async fn sign_in(State(site): State<Arc<Site>>, guesser: Guesser, request: Reque
             return Ok(set_session(api, &sealed, end, &next));
         }
         api.failed_sign_ins.wrong_key.increment(1);
-        ended = why_ended(&site, key).await;
+        ended = why_ended(&site, key, &Zone::of_browser(&parts.headers)).await;
         guesser.note(api).await?;
     }
     let login = Login::new(&site, next, None).await;

@@ -13,7 +13,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
 use serde::Deserialize;
-use stint_api::format::{sentence, time};
+use stint_api::format::sentence;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::parse_field;
 use stint_api::http::html::form::CheckedForm;
@@ -114,13 +114,16 @@ async fn send_invitation(
     let invited = api.people.invite(by, &session.credential, session.end, address, rank).await?;
     let (secret, Invitation { address, rank, expires_at, .. }) = invited;
     let period = if expires_at == session.end {
-        format!("until your session ends at {}", time(expires_at))
+        format!("until your session ends at {}", session.zone.time(expires_at))
     } else {
         "within 7 days".to_owned()
     };
     let text = match rank {
         Some(_) => format!("Send this link to {address}. It works once, {period}."),
-        None => format!("{address} is in this team, and can choose a new password with this link, {period}."),
+        None => format!(
+            "{address} is in this team, and can choose a new password with this link, {period}. Their role stays as it \
+             is: you can change it on their page."
+        ),
     };
     let link = format!("{}/ui/invitation?token={}", api.settings.public_url, secret.expose());
     Ok(Note { text, secret: Some(link) }.send_to(api, session, PATH))
@@ -149,7 +152,7 @@ impl PeoplePage {
         };
         let invitation = |invitation: Invitation| InvitationRow {
             role: invitation.rank.map_or("New password", title),
-            until: time(invitation.expires_at),
+            until: session.zone.time(invitation.expires_at),
             may_withdraw: by.is_operator() || invitation.rank != Some(Rank::Operator),
             address: invitation.address,
         };

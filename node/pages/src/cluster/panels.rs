@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use indexmap::IndexMap;
 use stint_api::diagnosis::{Verdict, headroom, short_name};
-use stint_api::format::{number, rounded, span, time};
+use stint_api::format::{number, rounded, span};
+use stint_api::http::site::zone::Zone;
 use stint_idgen::allocator::HolderStatus;
 use stint_model::health::certificate::{CertificateProblem, ServedCertificate, TlsPort};
 use stint_model::health::database::Replica;
@@ -82,7 +83,7 @@ impl Row {
 }
 
 /// The tables for the servers that this deployment has.
-pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
+pub(super) fn panels(overview: &Overview, now_ms: u64, zone: &Zone) -> Vec<Panel> {
     let panel = |title, purpose, state, value, mut rows: Vec<Row>| {
         // A short table keeps its order, so that rows don't jump while somebody watches a failover.
         if rows.len() > LISTED {
@@ -95,7 +96,10 @@ pub(super) fn panels(overview: &Overview, now_ms: u64) -> Vec<Panel> {
     let tenants = Some(overview.tenants_with_ids).filter(|count| *count > 0);
     let panels = [
         Panel {
-            note: [leadership(overview), windows(overview)].into_iter().flatten().reduce(|all, next| all + " " + &next),
+            note: [leadership(overview, zone), windows(overview)]
+                .into_iter()
+                .flatten()
+                .reduce(|all, next| all + " " + &next),
             ..panel("Allocators", "give out blocks of IDs", "State", "Behind", allocators(overview))
         },
         Panel {
@@ -155,9 +159,9 @@ fn place(condition: &Condition, member: u64) -> String {
     round_trip.into_iter().chain(priority).collect()
 }
 
-fn leadership(overview: &Overview) -> Option<String> {
+fn leadership(overview: &Overview, zone: &Zone) -> Option<String> {
     let leader = overview.allocators.as_ref()?.leader?;
-    let since = time(UnixMs::from_clock(overview.condition.leads_since_ms?));
+    let since = zone.time(UnixMs::from_clock(overview.condition.leads_since_ms?));
     Some(format!("Member {leader} has led since {since}."))
 }
 

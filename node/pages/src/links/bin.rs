@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
-use stint_api::format::{day, without_scheme};
+use stint_api::format::without_scheme;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
 use stint_api::http::html::form::CheckedForm;
@@ -199,7 +199,7 @@ impl BinnedPage {
             is_for_all: link.owner != reader.caller.owner,
             is_asking: false,
             is_unsaved: false,
-            events: events_after(0, &api.links.history(code, &reader).await?),
+            events: events_after(0, &api.links.history(code, &reader).await?, &session.zone),
         }))
     }
 }
@@ -214,9 +214,9 @@ impl Row {
             title: binned.content.title.as_ref().map(ToString::to_string),
             target: without_scheme(binned.content.url.as_str()).chars().take(URL_CHARACTERS).collect(),
             team: None,
-            deleted: day(binned.deleted_at),
+            deleted: session.zone.day(binned.deleted_at),
             deleted_by: binned.deleted_by.clone(),
-            kept_until: day(binned.kept_until()),
+            kept_until: session.zone.day(binned.kept_until()),
             can_write: caller.scopes.allow(Scope::LinksWrite),
             can_restore: may_restore(link, caller),
         }

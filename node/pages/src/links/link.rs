@@ -18,7 +18,7 @@ use stint_api::http::extract::{Name, Query};
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
-use stint_api::http::links::find_link::find;
+use stint_api::http::links::find_link::{find, find_for_page};
 use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_api::problem::links::refused;
@@ -34,6 +34,7 @@ use stint_service::links::stats::shared::Shown;
 use super::bin;
 use super::list::marks::visits_of;
 use super::parts::diversion::Diversion;
+use super::parts::file_name::name_table;
 use super::parts::inactive::inactive_reason;
 use super::parts::scripted::name_next_page;
 use super::qr::{Look, ShortLink, file_name};
@@ -106,7 +107,7 @@ async fn show(
     let selection = Selection::link(&session.permit()?, &link)?;
     let statistics = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Team).await? {
         Ok(statistics) => statistics,
-        Err(file) => return Ok(file),
+        Err(file) => return Ok(name_table(file, "statistics", &api.code(&link))),
     };
     let sharing = Sharing::load(&api, &session, &Shown::Link(link.into())).await?;
     let layout = Layout::new(&api, Some(&session), Section::Links);
@@ -131,7 +132,7 @@ fn go(api: &Api, link: &Link, rest: &str) -> Response {
 
 /// The link, unless it was deleted.
 async fn find_live(api: &Api, session: &Session, code: &str) -> Result<Option<Link>, Problem> {
-    match find(api, code, &session.permit()?).await {
+    match find_for_page(api, code, session).await {
         Err(problem) if problem.kind() == ProblemKind::LinkDeleted => Ok(None),
         found => found.map(Some),
     }

@@ -5,3 +5,4 @@ mod form;
 mod general;
 mod list;
 mod selection;
+mod teams;

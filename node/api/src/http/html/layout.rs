@@ -72,6 +72,9 @@ pub struct Layout {
     pub signed_in: Option<String>,
     /// The name of the session's current team.
     pub team: String,
+    /// That team's number, or nothing without a session. The address of a download or a stream has it as `in_team`,
+    /// because another tab can switch the session to another team.
+    pub team_id: String,
     /// The other teams in which the signed-in person has a role.
     pub other_teams: Vec<Team>,
     /// Whether a person has signed in, and not an API key.
@@ -128,6 +131,7 @@ impl Layout {
             section,
             signed_in: session.map(|session| session.identity.name.to_string()),
             team: session.map_or_default(|session| session.identity.team_name.to_string()),
+            team_id: session.map_or_default(|session| session.identity.caller.owner.0.to_string()),
             other_teams: session.map_or_default(other_teams),
             is_person: session.is_some_and(|session| session.person.is_some()),
             manages_team: api.has_links() && session.is_some_and(|session| session.permit::<ManageTeam>().is_ok()),

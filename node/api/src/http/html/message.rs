@@ -4,6 +4,7 @@ use askama::Template;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
+use stint_model::access::person::Team;
 use stint_model::links::link::Link;
 use stint_model::links::short_domain::ShortDomain;
 use stint_model::links::target_url::TargetUrl;
@@ -45,7 +46,8 @@ struct Preview<'a> {
 #[template(path = "password.html")]
 struct PasswordPage<'a> {
     layout: Layout,
-    is_wrong: bool,
+    /// That the password was wrong, or how long to wait after too many wrong ones.
+    error: Option<String>,
     /// The site from which the visitor came.
     origin: Option<&'a str>,
 }
@@ -86,6 +88,8 @@ enum Text {
     Dated(&'static Sentence, UnixMs, Option<&'static Sentence>),
     /// The address that the visitor opened, for which there is no link.
     Mistyped(String),
+    /// A button that switches to this team, and then opens this path.
+    Switch(Team, String),
 }
 
 #[derive(Template)]
@@ -163,18 +167,22 @@ fn before_redirect(mut response: Response) -> Response {
 /// Explains a problem to a visitor who has opened the short link `address`, or has reported a link.
 pub(crate) fn for_visitor(visitor: &Visitor<'_>, problem: &Problem, request_id: &str, address: &Uri) -> Response {
     let (kind, layout, texts) = (problem.kind(), visitor.layout(), visitor.texts);
+    let try_in = |seconds: u64| format!("{}{}{}", texts.try_in.before(), seconds.div_ceil(60), texts.try_in.after());
+    if let Some(PageData::Password(origin)) = problem.page_data() {
+        let error = match problem.retry_after() {
+            Some(seconds) => Some(try_in(seconds)),
+            None if kind == ProblemKind::PasswordWrong => Some(texts.password_wrong.to_string()),
+            None => None,
+        };
+        return before_redirect(
+            visitor.page(kind.status(), &PasswordPage { layout, error, origin: origin.as_deref() }),
+        );
+    }
     let try_later = || {
-        Text::Plain(match problem.retry_after().filter(|seconds| *seconds > SHORT_WAIT) {
-            Some(seconds) => format!("{}{}{}", texts.try_in.before(), seconds.div_ceil(60), texts.try_in.after()),
-            None => texts.try_later.to_string(),
-        })
+        let long_wait = problem.retry_after().filter(|seconds| *seconds > SHORT_WAIT);
+        Text::Plain(long_wait.map_or_else(|| texts.try_later.to_string(), try_in))
     };
     let words = match kind {
-        ProblemKind::PasswordNeeded | ProblemKind::PasswordWrong => {
-            let origin = if let Some(PageData::Origin(origin)) = problem.page_data() { Some(&**origin) } else { None };
-            let form = PasswordPage { layout, is_wrong: kind == ProblemKind::PasswordWrong, origin };
-            return before_redirect(visitor.page(kind.status(), &form));
-        }
         ProblemKind::LinkNotFound | ProblemKind::NotFound => Some((&texts.missing_title, mistyped(visitor, address))),
         _ if kind.status() == StatusCode::TOO_MANY_REQUESTS => Some((&texts.limited_title, try_later())),
         _ if kind.status().is_server_error() && visitor.api.has_links() => {
@@ -202,7 +210,12 @@ pub(crate) fn for_user(
         closed_link(problem, visitor.texts).map_or_else(|| kind.title().to_owned(), |(title, _)| title.to_string())
     };
     let layout = session.map_or_else(|| visitor.layout(), |it| Layout::new(visitor.api, Some(it), Section::Home));
-    let text = Text::Plain(sentence(problem.detail()));
+    let (title, text) = match problem.page_data() {
+        Some(PageData::OtherTeam { team, next }) => {
+            ("This link is in another team".to_owned(), Text::Switch(team.clone(), next.clone()))
+        }
+        _ => (title, Text::Plain(sentence(problem.detail()))),
+    };
     page(kind.status(), &Message { layout, title, text, has_form: false, request_id })
 }
 

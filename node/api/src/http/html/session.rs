@@ -17,6 +17,7 @@ use url::form_urlencoded::byte_serialize;
 use crate::http::access::sessions::Ticket;
 use crate::http::error::Problem;
 use crate::http::extract::find_session;
+use crate::http::site::zone::Zone;
 use crate::http::state::IdApi;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.
@@ -32,6 +33,8 @@ pub struct Session {
     pub end: UnixMs,
     /// The secret in the hidden field `csrf` of each form.
     pub csrf: String,
+    /// The browser's time zone, in which pages show times.
+    pub zone: Zone,
 }
 
 impl Session {
@@ -68,7 +71,7 @@ impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Session
             return Ok(None);
         };
         let Ticket { credential, end, csrf } = ticket;
-        let session = Self { identity, person, credential, end, csrf };
+        let session = Self { identity, person, credential, end, csrf, zone: Zone::of_browser(&parts.headers) };
         if let Some(KnownSession(known)) = parts.extensions.get() {
             known.get_or_init(|| session.clone());
         }

@@ -3,9 +3,11 @@
 use std::sync::LazyLock;
 
 use axum::extract::FromRequestParts;
+use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{Timestamp, ZonedDateTime};
 use stint_model::values::time_zone::UnknownTimeZone;
 use stint_model::values::timestamp::UnixMs;
 use stint_model::values::{local_time, time_zone};
@@ -34,6 +36,39 @@ impl Zone {
         local_time::local(moment, &self.0)
     }
 
+    /// Such as `02:41:09 CET, 3 November 2026`.
+    pub fn time(&self, moment: UnixMs) -> String {
+        let abbreviation = local_time::abbreviation(moment, &self.0);
+        format!("{} {abbreviation}, {}", self.at(moment).strftime("%H:%M:%S"), self.day(moment))
+    }
+
+    /// Such as `3 November 2026`.
+    pub fn day(&self, moment: UnixMs) -> String {
+        self.at(moment).strftime("%-d %B %Y").to_string()
+    }
+
+    /// The local time in RFC 3339, such as `2026-11-03T02:41:09.000+01:00`.
+    pub fn with_offset(&self, moment: UnixMs) -> String {
+        match self.zoned(moment) {
+            // RFC 3339 has no offsets with seconds, which a few zones had in the 1970s.
+            Some(at) if !at.offset().is_zero() && at.offset().seconds() % 60 == 0 => {
+                at.strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string()
+            }
+            _ => moment.to_string(),
+        }
+    }
+
+    /// `None` after the last day that zones know.
+    fn zoned(&self, moment: UnixMs) -> Option<ZonedDateTime> {
+        Some(Timestamp::from_millisecond(moment.get()).ok()?.to_zoned_datetime(self.0.clone()))
+    }
+
+    /// The browser's zone, or else UTC.
+    pub fn of_browser(headers: &HeaderMap) -> Self {
+        let named = cookies(headers, COOKIE).next().and_then(|name| time_zone::find(name).ok());
+        Self(named.unwrap_or(TimeZone::UTC))
+    }
+
     /// The names of all other time zones, as options of a `<select>`.
     pub fn others(&self) -> impl Iterator<Item = &'static String> {
         static ALL: LazyLock<Vec<String>> = LazyLock::new(|| {
@@ -48,7 +83,6 @@ impl<S: Send + Sync> FromRequestParts<S> for Zone {
     type Rejection = !;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, !> {
-        let of_browser = cookies(&parts.headers, COOKIE).next().and_then(|name| time_zone::find(name).ok());
-        Ok(Self(of_browser.unwrap_or(TimeZone::UTC)))
+        Ok(Self::of_browser(&parts.headers))
     }
 }

@@ -1,5 +1,6 @@
 //! The question "End" or "Keep" for each API key of a person who is removed or demoted.
 
+use stint_api::http::site::zone::Zone;
 use stint_model::access::person::PersonId;
 use stint_model::access::ports::key_store::KeyRecord;
 use stint_service::leavers::{Choices, KeyFate, ends_with, key_id};
@@ -26,8 +27,13 @@ pub(super) struct KeyChoice {
 
 impl KeyChoices {
     /// Only what the sender has already chosen is selected.
-    pub(super) fn new(keys: impl IntoIterator<Item = KeyRecord>, person: PersonId, chosen: &Choices) -> Self {
-        let rows = keys.into_iter().map(|key| KeyChoice::new(key, person, chosen)).collect();
+    pub(super) fn new(
+        keys: impl IntoIterator<Item = KeyRecord>,
+        person: PersonId,
+        chosen: &Choices,
+        zone: &Zone,
+    ) -> Self {
+        let rows = keys.into_iter().map(|key| KeyChoice::new(key, person, chosen, zone)).collect();
         Self {
             rows,
             ends_all: chosen.other_keys == Some(KeyFate::End),
@@ -38,12 +44,12 @@ impl KeyChoices {
 }
 
 impl KeyChoice {
-    fn new(key: KeyRecord, person: PersonId, chosen: &Choices) -> Self {
+    fn new(key: KeyRecord, person: PersonId, chosen: &Choices, zone: &Zone) -> Self {
         let id = key_id(&key);
         let may_be_kept = !ends_with(&key, person);
         let name = key.name.to_string();
         let team = key.owner_name.clone();
-        let row = KeyRow::from(key);
+        let row = KeyRow::new(key, zone);
         Self {
             name,
             details: format!("For “{team}”, with {}. {}", row.scopes.join(", "), row.dates),

@@ -10,13 +10,14 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
-use stint_api::format::{sentence, time};
+use stint_api::format::sentence;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::parse_field;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::Note;
 use stint_api::http::html::session::Session;
+use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::access::permit::{ManageTeam, Permit};
 use stint_model::access::person::{Person, PersonId, Rank, Role, Team};
@@ -156,7 +157,7 @@ pub(super) async fn act(
                 }
                 Ok(RankChange::Undecided(person, keys)) => {
                     let is_cut = keys.len() > MAX_LISTED;
-                    let keys = KeyChoices::new(keys.into_iter().take(MAX_LISTED), id, &chosen);
+                    let keys = KeyChoices::new(keys.into_iter().take(MAX_LISTED), id, &chosen, &session.zone);
                     let question = DemotionPage {
                         layout: Layout::new(&api, Some(&session), Section::People),
                         person,
@@ -289,8 +290,8 @@ impl PersonPage {
             rights,
             choices: choices(by, member.rank),
             member,
-            keys: KeyChoices::new(keys.cloned(), id, chosen),
-            groups: groups(api, access, chosen),
+            keys: KeyChoices::new(keys.cloned(), id, chosen, &session.zone),
+            groups: groups(api, access, chosen, &session.zone),
             is_cut,
             is_sso_only: api.people.is_sso_only(),
             refusal: None,
@@ -299,7 +300,7 @@ impl PersonPage {
 }
 
 /// Sorts a person's accounts, invitations and shared statistics into sections. Empty sections are dropped.
-fn groups(api: &Api, all: Vec<Access>, chosen: &Choices) -> Vec<Group> {
+fn groups(api: &Api, all: Vec<Access>, chosen: &Choices, zone: &Zone) -> Vec<Group> {
     let group = |title, help| Group { title, help, rows: Vec::new() };
     let mut groups = [
         group(
@@ -323,7 +324,7 @@ fn groups(api: &Api, all: Vec<Access>, chosen: &Choices) -> Vec<Group> {
             }
             Access::Key(_) => continue,
             Access::Invitation(open) => {
-                let (role, until) = (open.rank.map_or("New password", title), time(open.expires_at));
+                let (role, until) = (open.rank.map_or("New password", title), zone.time(open.expires_at));
                 (1, open.address.to_string(), format!("{role} in “{}”, open until {until}.", open.team.name))
             }
             Access::Share(_, shown) => (2, sharing::name(api, &shown), String::new()),

@@ -42,6 +42,7 @@ struct SettingsPage {
     conflict: Option<Conflict>,
     version: i64,
     history: LinkHistory,
+    zone: Zone,
     /// Whether the user may set the default colour of the team's QR codes.
     may_choose_color: bool,
     /// The name of the link's team. Only operators see it, and can hand the link to one of `other_teams`.
@@ -179,7 +180,7 @@ impl Visit<'_> {
             return Ok(true);
         }
         let history = self.api.links.history(&self.api.path_name(link), &self.session.permit()?).await?;
-        Ok(!events_after(seen, &history).is_empty())
+        Ok(!events_after(seen, &history, &self.zone).is_empty())
     }
 
     /// The request that saves the form. `None` if it would change nothing but the link's version.
@@ -219,6 +220,7 @@ impl Visit<'_> {
             conflict: None,
             version: link.version,
             history: api.links.history(&api.path_name(link), &session.permit()?).await?,
+            zone: session.zone.clone(),
             team,
             other_teams,
             chosen_team: String::new(),
@@ -247,14 +249,14 @@ impl Visit<'_> {
 
 impl SettingsPage {
     fn conflict_since(&self, version: i64) -> Conflict {
-        let events = events_after(version, &self.history);
+        let events = events_after(version, &self.history, &self.zone);
         Conflict { events, has_edits: false, contested: String::new() }
     }
 
     /// The history, unless it says only when the link was created, which the page shows anyway.
     fn events(&self) -> Vec<Event> {
         let is_plain = matches!(&self.history.entries[..], [created] if created.by.is_none());
-        if is_plain { Vec::new() } else { events_after(0, &self.history) }
+        if is_plain { Vec::new() } else { events_after(0, &self.history, &self.zone) }
     }
 
     fn is_chosen(&self, team: &str) -> bool {

@@ -11,29 +11,31 @@ use axum::response::{IntoResponse, Response};
 use csv::{QuoteStyle, WriterBuilder};
 use futures_util::stream::{once, try_unfold};
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use jiff::tz::TimeZone;
 use stint_api::http::account;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::unknown_key;
 use stint_api::http::html::session::Session;
 use stint_api::http::links::wire::rules::RuleBody;
+use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_api::problem::Failures;
 use stint_model::links::link::disabled::Disabled;
 use stint_model::links::link::{Link, LinkContent};
 use stint_model::links::redirect::{RedirectOptions, RedirectStatus};
 use stint_model::links::tables::saved_cells::SavedCells;
-use stint_model::links::tables::spreadsheet::{safe, safe_url};
+use stint_model::links::tables::spreadsheet::{safe, safe_text, safe_url};
 use stint_model::values::timestamp::UnixMs;
 
 use super::filter::{Filter, MANY};
+use crate::links::parts::file_name::name_table;
 
-const HEADERS: [(HeaderName, &str); 3] = [
-    (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
-    (header::CONTENT_DISPOSITION, "attachment; filename=\"links.csv\""),
-    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-];
+const HEADERS: [(HeaderName, &str); 2] =
+    [(header::CONTENT_TYPE, "text/csv; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
 /// The column with the host of a further domain. A table has it only if there are such domains.
 const DOMAIN: &str = "domain";
+/// The columns with people's own words, which a spreadsheet must not turn into numbers or dates.
+const TEXTS: [&str; 5] = ["title", "tags", "notes", "social_title", "social_description"];
 /// Tells Excel that the text is UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
@@ -48,11 +50,10 @@ pub(super) async fn download(
     request: Parts,
 ) -> Result<Response, Problem> {
     let permit = api.capacity.bulk_requests.try_take(account::party(), 1)?;
-    // Always sort by age: the order by clicks changes during the download, so some links would be skipped.
-    let filter = Filter { sort: String::new(), ..filter };
     let has_domains = api.short_domains.newest().is_some();
     let (rows, next) = read(&api, &session, &filter, "", has_domains).await?;
     let first = once(ready(Ok([titles(&api, has_domains).as_bytes(), &rows].concat())));
+    let team = if filter.is_for_all() { "all teams" } else { session.identity.team_name.as_str() };
     let failures = Arc::clone(&api.failures);
     let others = try_unfold((next, (api, filter, request, permit)), move |(next, mut state)| async move {
         let Some(cursor) = next else { return Ok(None) };
@@ -61,8 +62,8 @@ pub(super) async fn download(
         let (rows, next) = read(api, &session.ok_or_else(unknown_key)?, filter, &cursor, has_domains).await?;
         Ok(Some((rows, (next, state))))
     });
-    Ok((HEADERS, Body::from_stream(first.chain(others).map_err(move |problem| cut_off(&problem, &failures))))
-        .into_response())
+    let body = Body::from_stream(first.chain(others).map_err(move |problem| cut_off(&problem, &failures)));
+    Ok(name_table((HEADERS, body).into_response(), "links", team))
 }
 
 /// The response can't become an error any more, so it is cut off. Browsers report that the download failed.
@@ -75,30 +76,37 @@ fn cut_off(problem: &Problem, failures: &Failures) -> std::io::Error {
 }
 
 async fn read(api: &Api, session: &Session, filter: &Filter, cursor: &str, has_domains: bool) -> Result<Part, Problem> {
-    let found = filter.read(api, &session.permit()?, cursor, MANY).await?;
-    Ok((table(api, &found.links, has_domains), found.next))
+    // Always sort by age: the order by clicks changes during the download, so some links would be skipped.
+    let by_age = Filter { sort: String::new(), ..filter.clone() };
+    let mut found = by_age.read(api, &session.permit()?, cursor, MANY).await?;
+    if filter.has_only_clicked() {
+        found.links.retain(|(_, clicks)| *clicks > 0);
+    }
+    Ok((table(api, &found.links, has_domains, &session.zone), found.next))
 }
 
-fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
+fn table(api: &Api, links: &[(Link, u64)], has_domains: bool, zone: &Zone) -> Vec<u8> {
     const WRITABLE: &str = "memory can always be written";
     let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(Vec::new());
     for (link, clicks) in links {
         let Some(content) = &link.content else { continue };
         let code = api.code(link);
         let saved = SavedCells::new(link.domain(), &code, content).to_string();
-        let cells = cells(api.short_url(link.domain(), &code), code, link.created_at, content, *clicks);
-        let cells = cells.into_iter().chain(option_cells(&content.options)).chain(name_cells(api, Some(link)));
+        let cells = cells(api.short_url(link.domain(), &code), code, link.created_at, content, *clicks, zone);
+        let cells = cells.into_iter().chain(option_cells(&content.options, zone)).chain(name_cells(api, Some(link)));
         let cells = cells.chain(has_domains.then(|| (DOMAIN, shown(api.host_of(link)))));
         let cells = cells.chain(last_cells(content, saved));
-        table.write_record(cells.map(|(_, cell)| safe(&cell))).expect(WRITABLE);
+        let cells = cells.map(|(title, cell)| if TEXTS.contains(&title) { safe_text(&cell) } else { safe(&cell) });
+        table.write_record(cells).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
 }
 
 /// The first line of the table.
 fn titles(api: &Api, has_domains: bool) -> String {
-    let titles = cells(String::new(), String::new(), UnixMs::MAX, LinkContent::blank(), 0).into_iter();
-    let titles = titles.chain(option_cells(&RedirectOptions::default())).chain(name_cells(api, None));
+    let zone = &Zone(TimeZone::UTC);
+    let titles = cells(String::new(), String::new(), UnixMs::MAX, LinkContent::blank(), 0, zone).into_iter();
+    let titles = titles.chain(option_cells(&RedirectOptions::default(), zone)).chain(name_cells(api, None));
     let titles = titles
         .chain(has_domains.then(|| (DOMAIN, String::new())))
         .chain(last_cells(LinkContent::blank(), String::new()));
@@ -113,6 +121,7 @@ fn cells(
     created_at: UnixMs,
     content: &LinkContent,
     clicks: u64,
+    zone: &Zone,
 ) -> [(&'static str, String); 12] {
     let LinkContent { url, expires_at, limit, title, notes: _, tags, disabled, options } = content;
     [
@@ -121,8 +130,8 @@ fn cells(
         ("title", shown(title.as_ref())),
         ("tags", tags.iter().collect::<Vec<_>>().join(", ")),
         ("clicks", clicks.to_string()),
-        ("created_at", created_at.to_string()),
-        ("expires_at", shown(*expires_at)),
+        ("created_at", zone.with_offset(created_at)),
+        ("expires_at", shown(expires_at.map(|end| zone.with_offset(end)))),
         ("max_visits", shown(limit.map(|limit| limit.max))),
         ("visits", shown(limit.map(|limit| limit.visits))),
         ("disabled", shown(disabled.as_ref().map(Disabled::to_stored))),
@@ -134,7 +143,7 @@ fn cells(
 
 /// The cells for the redirect options. Password hashes need the scope `links:write`, so there is only `has_password`,
 /// which makes an import refuse the row.
-fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
+fn option_cells(options: &RedirectOptions, zone: &Zone) -> [(&'static str, String); 5] {
     let RedirectOptions {
         valid_from,
         password_hash,
@@ -147,7 +156,7 @@ fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
     } = options;
     let rules: Vec<_> = rules.iter().map(RuleBody::new).collect();
     [
-        ("valid_from", shown(*valid_from)),
+        ("valid_from", shown(valid_from.map(|start| zone.with_offset(start)))),
         ("has_password", shown(password_hash.as_ref().map(|_| "yes"))),
         ("forward_query", shown(forward_query.then_some("yes"))),
         ("forward_path", shown(forward_path.then_some("yes"))),

@@ -1,7 +1,7 @@
 //! The history of a link in the words of the pages. `changes.html` shows a list of [`Event`]s.
 
 use serde_json::Value;
-use stint_api::format::time;
+use stint_api::http::site::zone::Zone;
 use stint_model::links::history::{Action, Entry, FieldChange};
 use stint_model::values::timestamp::UnixMs;
 use stint_service::links::manage::LinkHistory;
@@ -23,7 +23,7 @@ pub(crate) struct Change {
 }
 
 /// What happened after this version, newest first. Version 0 includes the creation.
-pub(crate) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
+pub(crate) fn events_after(version: i64, history: &LinkHistory, zone: &Zone) -> Vec<Event> {
     let mut events = Vec::new();
     let mut oldest = i64::MAX;
     for entry in &history.entries {
@@ -31,7 +31,7 @@ pub(crate) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
             events.push(Event { what: "Older changes are no longer kept", who: None, when: None, changes: Vec::new() });
         }
         if entry.version > version {
-            events.push(Event::new(entry));
+            events.push(Event::new(entry, zone));
         }
         oldest = entry.version;
     }
@@ -66,7 +66,7 @@ pub(crate) fn label(field: &str) -> &str {
 }
 
 impl Event {
-    fn new(Entry { version: _, at, by, action, changes }: &Entry) -> Self {
+    fn new(Entry { version: _, at, by, action, changes }: &Entry, zone: &Zone) -> Self {
         let what = match action {
             Action::Created => "Created",
             Action::Changed => "Changed",
@@ -77,22 +77,23 @@ impl Event {
             Action::Unrecorded => "Changes that weren’t recorded, because an earlier release made them",
         };
         let who = by.as_ref().map(|by| by.name.clone());
-        Self { what, who, when: at.map(time), changes: changes.iter().map(Change::new).collect() }
+        let changes = changes.iter().map(|change| Change::new(change, zone)).collect();
+        Self { what, who, when: at.map(|at| zone.time(at)), changes }
     }
 }
 
 impl Change {
-    fn new(FieldChange { field, old, new }: &FieldChange) -> Self {
+    fn new(FieldChange { field, old, new }: &FieldChange, zone: &Zone) -> Self {
         Self {
             label: label(field).to_owned(),
-            old: (field != "password").then(|| words(field, old)),
-            new: words(field, new),
+            old: (field != "password").then(|| words(field, old, zone)),
+            new: words(field, new, zone),
         }
     }
 }
 
 /// Formats a field's JSON value for display, such as "yes" for `true`.
-pub(crate) fn words(field: &str, value: &Value) -> String {
+pub(crate) fn words(field: &str, value: &Value, zone: &Zone) -> String {
     match (field, value) {
         ("disabled", Value::Null) | (_, Value::Bool(false)) => "no".to_owned(),
         (_, Value::Bool(true)) => "yes".to_owned(),
@@ -104,22 +105,22 @@ pub(crate) fn words(field: &str, value: &Value) -> String {
         ("redirect_status", Value::Null) => "default".to_owned(),
         (_, Value::Null) => "none".to_owned(),
         ("expires_at" | "valid_from" | "from" | "until", Value::String(text)) => {
-            text.parse::<UnixMs>().map_or_else(|_| text.clone(), time)
+            text.parse::<UnixMs>().map_or_else(|_| text.clone(), |at| zone.time(at))
         }
         (_, Value::String(text)) => text.clone(),
         (_, Value::Number(number)) => number.to_string(),
         (_, Value::Array(items)) if items.is_empty() => "none".to_owned(),
-        (_, Value::Array(items)) => items.iter().map(|item| words(field, item)).collect::<Vec<_>>().join(", "),
-        (_, Value::Object(_)) => rule(value),
+        (_, Value::Array(items)) => items.iter().map(|item| words(field, item, zone)).collect::<Vec<_>>().join(", "),
+        (_, Value::Object(_)) => rule(value, zone),
     }
 }
 
 /// Formats a redirect rule, such as `https://example.com/de (languages de)`.
-fn rule(rule: &Value) -> String {
+fn rule(rule: &Value, zone: &Zone) -> String {
     let conditions =
-        ["devices", "languages", "countries", "from", "until"].map(|name| (name, words(name, &rule[name])));
+        ["devices", "languages", "countries", "from", "until"].map(|name| (name, words(name, &rule[name], zone)));
     let given = conditions.iter().filter(|(_, value)| value != "none").map(|(name, value)| format!("{name} {value}"));
-    format!("{} ({})", words("url", &rule["url"]), given.collect::<Vec<_>>().join("; "))
+    format!("{} ({})", words("url", &rule["url"], zone), given.collect::<Vec<_>>().join("; "))
 }
 
 #[cfg(test)]
