@@ -19,6 +19,7 @@ mod outcome;
 mod preview;
 mod reader;
 mod row;
+mod shlink_rules;
 mod summary;
 mod table_rows;
 mod update;

@@ -17,4 +17,4 @@ pub use crate::formats::database::Related;
 pub(crate) use crate::formats::records::{Content, Description, Position};
 pub use crate::formats::settings::Format;
 pub(crate) use crate::formats::settings::Settings;
-pub(crate) use crate::formats::xlsx::UNCALCULATED;
+pub(crate) use crate::formats::xlsx::{DATE_MARK, UNCALCULATED};

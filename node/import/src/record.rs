@@ -15,11 +15,16 @@ use stint_model::values::timestamp::UnixMs;
 pub struct Record(JsonObject);
 
 impl Record {
-    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+    /// Whether this is an update from a table of "Save as CSV".
+    pub fn has_saved_cells(&self) -> bool {
+        self.get("mode").is_some_and(|mode| mode.get("saved_cells").is_some())
+    }
+
+    pub fn text(&self, name: &str) -> Option<&str> {
         self.get(name)?.as_str()
     }
 
-    pub(crate) fn time(&self, name: &str) -> Option<UnixMs> {
+    pub fn time(&self, name: &str) -> Option<UnixMs> {
         self.text(name)?.parse().ok()
     }
 
@@ -28,7 +33,7 @@ impl Record {
     }
 
     /// A field of a create request's `restore`.
-    pub(crate) fn restored(&self, name: &str) -> Option<&Value> {
+    pub fn restored(&self, name: &str) -> Option<&Value> {
         self.get("restore")?.get(name)
     }
 

@@ -87,7 +87,7 @@ impl Refusal {
         Self::new(403, "forbidden", format!("your team can't create links on {host}; ask an operator to allow it"))
     }
 
-    pub(crate) fn new(status: u16, problem: &str, cause: impl Into<Message>) -> Self {
+    pub fn new(status: u16, problem: &str, cause: impl Into<Message>) -> Self {
         Self {
             status,
             kind: format!("/docs/problems/{problem}"),

@@ -2,6 +2,7 @@
 
 pub mod alias;
 pub mod bin;
+pub mod campaign;
 pub mod history;
 pub mod hosts;
 pub mod link;

@@ -18,6 +18,9 @@ use stint_model::ports::store_error::StoreError;
 
 use super::clicks::rows::stored;
 
+/// The hash of an idempotency key that was noted without a request, so that no request matches it.
+pub(crate) const NO_REQUEST_HASH: &[u8] = &[0; 32];
+
 /// Multiplying by an odd number loses no information. This one is 2^64 divided by the golden ratio, and spreads small
 /// numbers over all bits.
 const OWNER_FACTOR: i64 = 0x9E37_79B9_7F4A_7C15_u64.cast_signed();

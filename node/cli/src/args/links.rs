@@ -148,7 +148,7 @@ pub struct UpdateLinkArgs {
     /// Remove these values, separated by commas
     #[arg(long, value_name = "FIELDS", value_delimiter = ',', value_parser = CLEARABLE)]
     pub clear: Vec<String>,
-    /// Stop redirecting; visitors get status 410
+    /// Stop redirecting; visitors get status 410. The link's team can enable it again, unlike after an operator's `delete`
     #[arg(long, conflicts_with = "enable")]
     pub disable: bool,
     /// Let a disabled link redirect again
@@ -211,6 +211,9 @@ pub struct ImportArgs {
     /// Change your team's links that have the names in the file, and bring back deleted ones
     #[arg(long, conflicts_with = "keep_teams")]
     pub update: bool,
+    /// With a table from "Save as CSV": apply edited cells even to links that were changed or deleted since
+    #[arg(long, requires = "update")]
+    pub overwrite: bool,
     /// Show what each column becomes, and which rows would be refused or changed, and change nothing
     #[arg(long)]
     pub dry_run: bool,

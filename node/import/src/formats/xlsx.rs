@@ -22,6 +22,8 @@ const MAX_COLUMNS: u32 = 1 << 14;
 const MAX_SHEETS: usize = 16;
 /// Stands for a formula whose result isn't in the workbook, as when a script has written it.
 pub(crate) const UNCALCULATED: &str = "#UNCALCULATED!";
+/// Follows the text of a cell that the workbook formats as a date. It is white space, so most readers trim it.
+pub(crate) const DATE_MARK: char = '\u{2029}';
 /// Stands for a line break in a cell, so that each row is one line.
 pub(super) const LINE_BREAK: &str = "\u{2028}";
 
@@ -122,6 +124,7 @@ fn write_sheet(
     while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(damaged)? {
         let is_uncalculated = cell.formula.is_some() && matches!(cell.value, DataRef::Empty);
         let value = if is_uncalculated { UNCALCULATED.to_owned() } else { text_of(&cell.value) };
+        let value = if matches!(cell.value, DataRef::DateTime(_)) { format!("{value}{DATE_MARK}") } else { value };
         let (at_row, at_column) = cell.pos;
         *budget = budget.checked_sub(1).ok_or(None)?;
         if value.is_empty() {

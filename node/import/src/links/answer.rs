@@ -42,7 +42,9 @@ pub struct Change {
     pub unedited: Vec<String>,
     /// The fields that were changed since the table was saved, and get the value of an edited cell.
     pub overwritten: Vec<String>,
-    /// The link was deleted, and the row has no edits.
+    /// The fields that were changed since the table was saved, and keep that value, although their cells were edited.
+    pub contested: Vec<String>,
+    /// The link was deleted, and the row doesn't bring it back.
     pub stays_deleted: bool,
 }
 

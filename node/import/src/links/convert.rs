@@ -15,15 +15,16 @@ use super::names::NameReader;
 use super::notes::Note;
 use super::options::Options;
 use super::row::{Origin, Row};
+use super::shlink_rules;
 use super::update::{clearable, fields_of_cells, keep_target, keep_unedited_cells, mark_as_update};
-use crate::field::{DAYS_AND_TIMES, Field, plain};
-use crate::plan::UNCALCULATED;
+use crate::field::{DAYS_AND_TIMES, Field};
 use crate::plan::cells::{Unclear, count, flag, is_any, is_formula_error, is_placeholder};
 use crate::plan::columns::{Column, Mapping};
 use crate::plan::dates::{Dates, is_never};
 use crate::plan::doubts::Today;
 use crate::plan::products::Product;
 use crate::plan::survey::Survey;
+use crate::plan::{DATE_MARK, UNCALCULATED};
 use crate::record::Record;
 use crate::refusal::{Refusal, Remedy, quote};
 
@@ -65,6 +66,7 @@ impl Converter {
     /// Converts the row with the number `line`.
     pub(super) fn row(&mut self, line: u64, mapping: &Arc<Mapping>, cells: &[Cow<'_, str>]) -> Row {
         self.survey.use_columns(mapping);
+        self.dates.zone = self.options.zone_in(mapping.product);
         let mut draft = Draft::default();
         let placed = self.names.read(mapping, cells, &self.options, &mut draft.notes);
         let is_own = |url: &str| url.parse().is_ok_and(|url| self.options.domains.name_in(&url).is_some());
@@ -84,10 +86,11 @@ impl Converter {
             return Row::new(Err(Refusal::invalid(cause).in_column(&column.name)));
         }
         let refused = self.read_cells(&mut draft, line, mapping, cells);
+        let refused = refused.or_else(|| self.read_shlink_rules(&mut draft, mapping, cells).err());
         if self.options.update && !draft.device_rules.is_empty() {
             draft.notes.push(Note::RulesStay);
         }
-        draft.complete(mapping.implied);
+        draft.complete(mapping.implied, mapping.product);
         self.count_visits(&mut draft, mapping, cells);
         let has_password = draft.link.get("password").is_some() || draft.restore.contains_key("password_hash");
         let mut lost_password = draft.lost_password.take().filter(|_| !has_password);
@@ -108,7 +111,7 @@ impl Converter {
             draft.notes.extend(differences(mapping.product, link));
             if self.options.update {
                 mark_as_update(link, &fields_of_cells(mapping, cells), lost_password.is_some());
-                keep_unedited_cells(link, draft.saved_cells.as_deref(), mapping, cells);
+                keep_unedited_cells(link, draft.saved_cells.as_deref(), self.options.overwrite, mapping, cells);
             }
         }
         let siblings = links.as_mut().map_or_default(|links| links.split_off(links.len().min(1)));
@@ -149,8 +152,9 @@ impl Converter {
                     refusals.push(Refusal::invalid("the cell's formula has failed").in_column(&column.name));
                 }
             }
+            let cell = cell.trim_suffix(DATE_MARK);
             let is_quoted = mapping.may_be_saved_table && mapping.product.is_none() && column.field.is_text();
-            let cell = if is_quoted { Cow::Owned(unquote(cell)) } else { Cow::Borrowed(&**cell) };
+            let cell = if is_quoted { Cow::Owned(unquote(cell)) } else { Cow::Borrowed(cell) };
             let read = with_time_of_day(cell, column.field, mapping, cells)
                 .and_then(|cell| self.cell(draft, column, &cell, mapping.product));
             refusals.extend(read.err().map(|refusal| refusal.in_column(&column.name)));
@@ -184,6 +188,22 @@ impl Converter {
                          dump the table `visits` too, or add a column `visits`";
             draft.bad_count.get_or_insert_with(|| Refusal::invalid(cause));
         }
+    }
+
+    /// Converts a Shlink link's redirect rules. They are in other tables of a dump, or in a column of `--from`.
+    fn read_shlink_rules(&self, draft: &mut Draft, mapping: &Mapping, cells: &[Cow<'_, str>]) -> Result<(), Refusal> {
+        let cell = |name| Some(cells.get(mapping.find_named(name)?)?.trim()).filter(|cell| !cell.is_empty());
+        let in_dump = || self.options.related.rules(cell("id").filter(|_| mapping.product == Some(Product::Shlink))?);
+        let rules = match cell("redirectrules") {
+            Some(rules) if mapping.product == Some(Product::Shlink) => serde_json::from_str(rules).ok(),
+            _ => in_dump(),
+        };
+        match rules {
+            Some(rules) => draft.device_rules = shlink_rules::convert(&rules)?,
+            None if cell("hasredirectrules").and_then(flag) == Some(true) => return Err(shlink_rules::missing()),
+            None => {}
+        }
+        Ok(())
     }
 
     fn cell(
@@ -242,7 +262,8 @@ impl Converter {
             Field::Ignore if matches!(&*column.name, "has" | "missing") && cell.starts_with("[{") => {
                 return Err(Refusal::invalid("the rule has conditions, which a link would lose"));
             }
-            Field::Ignore if tells_of_rule(column, cell) => draft.notes.push(Note::RedirectRules),
+            // Sink and Dub have columns such as `geo.DE`.
+            Field::Ignore if column.name.starts_with("geo.") => draft.notes.push(Note::RedirectRules),
             Field::SavedCells if self.options.update => draft.remember_saved_cells(cell)?,
             Field::HasOptions if self.options.update => draft.lacks_options = flag(cell) != Some(false),
             Field::HasOptions if flag(cell) != Some(false) => {
@@ -384,11 +405,6 @@ fn differences(product: Option<Product>, link: &Record) -> Vec<Note> {
         Some(Product::Shlink) if has("url", '?') && link.get("forward_query").is_some() => vec![Note::OwnParameters],
         _ => Vec::new(),
     }
-}
-
-/// Whether the cell shows that the link had redirect rules: Shlink's flag, or a column like `geo.DE` of Sink or Dub.
-fn tells_of_rule(column: &Column, cell: &str) -> bool {
-    flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" || column.name.starts_with("geo.")
 }
 
 fn may_be_code(name: &str) -> bool {

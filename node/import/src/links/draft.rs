@@ -1,6 +1,7 @@
 //! A link while the cells of its row are read.
 
 use serde_json::{Map, Value, json};
+use stint_model::links::campaign::with_campaign;
 use stint_model::links::hosts::{is_private, is_shortener};
 use stint_model::links::tables::saved_cells::SavedCells;
 use stint_model::links::tables::spreadsheet::unquote;
@@ -104,18 +105,18 @@ impl Draft {
     }
 
     /// Adds the UTM parameters, the device rules and the `implied` options, after all cells were read.
-    pub(super) fn complete(&mut self, implied: &[Field]) {
+    pub(super) fn complete(&mut self, implied: &[Field], product: Option<Product>) {
         if let Some(url) = self.link.text("url")
             && !self.campaign.is_empty()
         {
             let url = campaign::add(url, &self.campaign, &mut self.notes);
             self.link.set("url", url);
-            if let Some(url) = self.link.text("expired_url").filter(|url| url.starts_with("http")) {
-                let url = campaign::add(url, &self.campaign, &mut Vec::new());
-                self.link.set("expired_url", url);
-            }
         } else if !self.campaign.is_empty() {
             self.notes.push(Note::CampaignWithoutTarget);
+        }
+        // The links of an export must lead where they did.
+        if product.is_none() || !self.campaign.is_empty() {
+            self.pass_on_campaign(product);
         }
         if !self.device_rules.is_empty() {
             let mut rules = self.link.get("rules").and_then(Value::as_array).cloned().unwrap_or_default();
@@ -125,6 +126,20 @@ impl Draft {
         for field in implied {
             self.link.set(field.to_string(), true);
             self.notes.push(if *field == Field::ForwardPath { Note::ForwardsPath } else { Note::ForwardsQuery });
+        }
+    }
+
+    /// Gives the other targets the campaign of the link's own, as the form does.
+    fn pass_on_campaign(&mut self, product: Option<Product>) {
+        let Some(target) = self.link.text("url").map(str::to_owned) else { return };
+        if let Some(url) = self.link.text("expired_url") {
+            let url = with_campaign(url, "", &target);
+            self.link.set("expired_url", url);
+        }
+        if product.is_none() {
+            for rule in &mut self.device_rules {
+                rule["url"] = with_campaign(rule["url"].as_str().unwrap_or_default(), "", &target).into();
+            }
         }
     }
 

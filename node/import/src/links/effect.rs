@@ -140,18 +140,29 @@ impl Effect {
 
     /// What becomes of the changes that were made since the table was saved. Each text has a heading.
     pub fn since_saved(&self) -> Vec<(&'static str, String)> {
-        let Change { unedited, overwritten, stays_deleted, .. } = &self.change;
-        let kept = unedited.iter().map(|field| format!("the newer `{field}` stays, because its cell wasn't edited"));
-        let kept =
-            kept.chain(stays_deleted.then(|| "the link stays deleted, because its row wasn't edited".to_owned()));
-        let lost = overwritten
-            .iter()
-            .map(|field| format!("`{field}` was also changed since the file was saved; the file wins"));
-        kept.map(|text| ("kept", text)).chain(lost.map(|text| ("conflict", text))).collect()
+        let Change { unedited, overwritten, contested, stays_deleted, .. } = &self.change;
+        let mut remarks = Vec::new();
+        for field in unedited {
+            remarks.push(("kept", format!("the newer `{field}` stays, because its cell wasn't edited")));
+        }
+        for field in overwritten {
+            remarks.push(("conflict", format!("`{field}` was also changed since the file was saved; the file wins")));
+        }
+        if !stays_deleted {
+            for field in contested {
+                let text = format!("`{field}` was also changed since the file was saved, and keeps that value");
+                remarks.push(("conflict", text));
+            }
+        } else if contested.is_empty() {
+            remarks.push(("kept", "the link stays deleted, because its row wasn't edited".to_owned()));
+        } else {
+            remarks.push(("conflict", "the link was deleted since the file was saved, and stays deleted".to_owned()));
+        }
+        remarks
     }
 
     /// Each changed field, with its values as `words` writes them, if they are known. A password never has values.
-    pub fn differences(&self, words: fn(&str, &Value) -> String) -> Vec<(&str, Option<Excerpt>)> {
+    pub fn differences(&self, words: impl Fn(&str, &Value) -> String) -> Vec<(&str, Option<Excerpt>)> {
         let Change { changed, differences, .. } = &self.change;
         let excerpt = |FieldChange { field, old, new }: &FieldChange| {
             let old = if old == "" { &Value::Null } else { old };

@@ -10,6 +10,7 @@ use super::notes::Note;
 use super::options::{Folder, Options};
 use crate::address::{decode, host_and_path, host_in};
 use crate::field::{Field, plain};
+use crate::plan::DATE_MARK;
 use crate::plan::cells::{is_placeholder, list};
 use crate::plan::columns::{Column, Mapping};
 use crate::plan::products::Product;
@@ -69,6 +70,14 @@ impl NameReader {
         let (mut names, mut printed) = (Vec::<Found>::new(), Vec::new());
         for &at in &mapping.names {
             let (column, cell) = (&mapping.columns[at], cells.get(at).map_or("", |cell| cell.trim()));
+            // The reader of workbooks takes numbers for dates if the format "General" has its Japanese or Chinese name.
+            if mapping.product != Some(Product::Stint) && cells.get(at).is_some_and(|cell| cell.ends_with(DATE_MARK)) {
+                let cause = format!(
+                    "the name is read as the date {cell}, which may not be what you typed; format the column as text, or \
+                     save the sheet as CSV"
+                );
+                return Err(Refusal::invalid(cause).in_column(&column.name));
+            }
             // Stint puts a quote before a name such as `-sale`.
             let cell = cell.trim_prefix('\'');
             let is_list = matches!(column.field, Field::ShortUrl | Field::FormerCodes);

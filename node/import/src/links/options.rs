@@ -12,6 +12,7 @@ use super::domains::Domains;
 use crate::field::Field;
 use crate::plan::cells::DecimalMark;
 use crate::plan::dates::{DateOrder, Dates};
+use crate::plan::products::Product;
 use crate::plan::{Format, Related, Settings};
 
 /// How to read an input. An option that is `None` is detected; if that fails, the user is asked.
@@ -27,12 +28,16 @@ pub struct Options {
     pub may_restore: bool,
     /// Whether a row updates the team's existing link with the same name.
     pub update: bool,
+    /// Whether an edited cell of a saved table replaces a value that was changed since, and brings back a deleted link.
+    pub overwrite: bool,
     /// The site of targets that are only a path, such as `https://example.com`.
     pub site: Option<TargetUrl>,
     /// How to read `03/04/2031`.
     pub dates: Option<DateOrder>,
     /// The zone of times that have none. By default, UTC.
     pub time_zone: Option<TimeZone>,
+    /// The user's own zone. It stands in for `time_zone`, except in the exports of other products, which use UTC.
+    pub own_zone: Option<TimeZone>,
     /// How to read `1.000`.
     pub decimal_mark: Option<DecimalMark>,
     /// The encoding of text that isn't UTF-8.
@@ -73,6 +78,14 @@ pub enum Folder {
 impl Options {
     pub(super) fn date_reader(&self) -> Dates {
         Dates::new(self.dates, self.time_zone.clone())
+    }
+
+    /// The zone of times that have none, in a table of this product.
+    pub(super) fn zone_in(&self, product: Option<Product>) -> Option<TimeZone> {
+        match product {
+            None | Some(Product::Stint) => self.time_zone.clone().or_else(|| self.own_zone.clone()),
+            Some(_) => self.time_zone.clone(),
+        }
     }
 
     pub(super) fn for_format(&self) -> Settings {

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use jiff::tz::TimeZone;
 use serde_json::Value;
 use stint_model::values::timestamp::UnixMs;
 
 use super::domains::{Domains, Route};
 use super::notes::Note;
+use super::options::Options;
 use crate::field::Field;
 use crate::plan::columns::Mapping;
 use crate::record::Record;
@@ -115,6 +117,12 @@ impl Row {
     pub fn is_personal(&self) -> bool {
         let has = |link: &Record, field| link.get(field).is_some_and(|value| !value.is_null());
         self.requests().any(|it| has(it, "max_visits") || has(it, "password") || it.restored("password_hash").is_some())
+    }
+
+    /// The zone in which the row's times are read, if they have none.
+    pub fn time_zone(&self, options: &Options) -> TimeZone {
+        let product = self.origin.as_ref().and_then(|origin| origin.mapping.product);
+        options.zone_in(product).unwrap_or(TimeZone::UTC)
     }
 
     /// Lets the server only check the row's requests.

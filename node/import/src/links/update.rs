@@ -78,6 +78,7 @@ pub(super) fn keep_target(row: &mut Row) {
 pub(super) fn keep_unedited_cells(
     request: &mut Record,
     saved: Option<&str>,
+    overwrite: bool,
     mapping: &Mapping,
     cells: &[Cow<'_, str>],
 ) {
@@ -85,6 +86,9 @@ pub(super) fn keep_unedited_cells(
         && request.get("mode").is_some()
     {
         request.set_mode("saved_cells", saved);
+        if !overwrite {
+            request.set_mode("keep_newer", true);
+        }
     } else if mapping.may_be_saved_table {
         keep_unedited_texts(request, mapping, cells);
     }

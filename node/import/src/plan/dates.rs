@@ -51,7 +51,7 @@ pub(crate) struct Moment {
 pub(crate) struct Dates {
     chosen_order: Option<DateOrder>,
     /// The zone for times without a zone.
-    zone: Option<TimeZone>,
+    pub(crate) zone: Option<TimeZone>,
     day_first: bool,
     month_first: bool,
     ambiguous: bool,

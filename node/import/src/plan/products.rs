@@ -69,7 +69,7 @@ impl Product {
             Self::Shlink => &[(
                 Field::Ignore,
                 "id longurlhash importsource importoriginalshortcode authorapikeyid titlewasautoresolved crawlable \
-                 hasredirectrules visitssummarynonbots visitssummarybots",
+                 hasredirectrules redirectrules visitssummarynonbots visitssummarybots",
             )],
             Self::Yourls => &[(Field::Ignore, "ip")],
             Self::Kutt => &[(Field::Ignore, "id uuid userid bannedbyid updatedat")],

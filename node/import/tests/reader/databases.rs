@@ -61,6 +61,23 @@ fn a_link_of_shlink_does_not_get_back_the_visits_that_it_has_used() {
 }
 
 #[test]
+fn a_link_of_shlink_keeps_its_redirect_rules_or_is_refused() {
+    let read = read(format!(
+        "INSERT INTO short_urls (id,original_url,short_code,date_created,max_visits,forward_query) VALUES \
+         (7,'{URL}','a',NULL,NULL,0),(8,'{URL}','b',NULL,NULL,0);\n\
+         INSERT INTO short_url_redirect_rules (id,priority,long_url,short_url_id) VALUES \
+         (1,2,'{URL}de',7),(2,1,'{URL}app',7),(3,1,'{URL}office',8);\n\
+         INSERT INTO redirect_conditions (id,type,match_key,match_value) VALUES \
+         (4,'language',NULL,'de_AT'),(5,'device',NULL,'android'),(6,'ip-address',NULL,'192.0.2.1');\n\
+         INSERT INTO redirect_conditions_in_short_url_redirect_rules (redirect_condition_id,short_url_redirect_rule_id) \
+         VALUES (4,1),(5,2),(6,3);\n"
+    ));
+    let rules = json!([{ "url": format!("{URL}app"), "devices": ["android"] }, { "url": format!("{URL}de"), "languages": ["de-AT"] }]);
+    assert_eq!(read[0]["rules"], rules);
+    assert_has(&read[1], &["a redirect rule has the condition", "ip-address"]);
+}
+
+#[test]
 fn of_phpmyadmins_json_only_the_table_of_links_is_imported() {
     let start = r#"[{"type":"header","version":"5.1.0"}, {"type":"database","name":"y"},
         {"type":"table","name":"y_log","database":"y","data":[{"click_id":"1","shorturl":"a"}]}"#;

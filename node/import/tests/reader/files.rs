@@ -228,3 +228,18 @@ fn a_target_with_invalid_utf16_is_refused() {
     let units = "\u{feff}url\nhttps://example.com/a".encode_utf16().chain([0xD83D, u16::from(b'\n')]);
     assert_has(read(units.flat_map(u16::to_le_bytes).collect::<Vec<_>>()).remove(0), &["damaged character"]);
 }
+
+#[test]
+fn a_name_that_a_workbook_has_as_a_date_is_refused() {
+    let url = |row| text('A', row, "https://example.com/");
+    let rows = format!(
+        r#"<row r="1">{}{}</row><row r="2">{}<c r="B2" s="1"><v>10001</v></c></row><row r="3">{}<c r="B3"><v>10002</v></c></row>"#,
+        text('A', 1, "url"),
+        text('B', 1, "alias"),
+        url(2),
+        url(3),
+    );
+    let links = read(workbook(&[("Links", &rows)], ""));
+    assert_has(&links[0], &["the name is read as the date 1927-05-19", "format the column as text"]);
+    assert_eq!(links[1]["alias"], "10002");
+}

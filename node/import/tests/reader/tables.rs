@@ -114,7 +114,8 @@ fn a_password_is_taken_from_any_column_and_what_is_left_out_gets_a_note() {
     assert_eq!(links[0]["password"], "open sesame");
     assert_has(&links[1], &["column \"has_password\"", "would lose its password"]);
     let file = format!("url,password,hasRedirectRules\n{URL},-,false\n{URL},,true\n");
-    assert_has(report(file), &["link is open: line 2", "default target: line 3"]);
+    assert_has(report(&file), &["link is open: line 2"]);
+    assert_has(&read(file)[1], &["would lose its redirect rules"]);
 }
 
 #[test]

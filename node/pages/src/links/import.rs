@@ -3,6 +3,7 @@
 //! Links are created only from a form whose preview the visitor has seen. Submitting it again creates none twice.
 
 mod differences;
+mod earlier;
 mod form;
 mod once;
 mod preview;
@@ -118,6 +119,10 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
         return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, error.to_owned());
     }
     let is_first_step = upload.choices.fields().iter().all(|(name, _)| *name == "update");
+    // The form keeps the zone, so that all steps of an import read its times alike.
+    if is_first_step && upload.confirmed.is_empty() && session.zone.name() != "UTC" {
+        session.zone.name().clone_into(&mut upload.choices.own_zone);
+    }
     let domains = domains(api, session.identity.caller);
     if upload.choices.domain.is_empty() && !domains.open.is_empty() {
         let default = Some(default_host(api, session.identity.caller).await).filter(|host| !host.is_empty());
@@ -144,12 +149,13 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
         if !is_confirmed || has_conflicts || !upload.seen.is_empty() {
             results::dry_run(api, creator.clone(), &request_id, reading).await;
         }
+        earlier::recall(api, &creator, &upload, reading).await?;
         if is_confirmed && (upload.seen.is_empty() || upload.seen == differences::fingerprint(&reading.outcomes)) {
             return Ok(page(
                 StatusCode::OK,
-                &results::import(api, layout(), creator, &request_id, upload, reading).await,
+                &results::import(api, session, creator, &request_id, upload, reading).await,
             ));
         }
     }
-    Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, domains, reading)))
+    Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, domains, reading, &session.zone)))
 }

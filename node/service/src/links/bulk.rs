@@ -5,9 +5,10 @@
 
 mod name_locks;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::future::try_join_all;
 use futures_util::{Stream, StreamExt as _, stream};
 use parking_lot::Mutex;
 use stint_idgen::Key;
@@ -15,12 +16,13 @@ use stint_model::access::permit::{Denied, Permit, WriteLinks};
 use stint_model::links::alias::Alias;
 use stint_model::links::link::Link;
 use stint_model::links::short_domain::DomainId;
+use stint_model::ports::store_error::StoreError;
 use stint_tasks::shares::Share;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::name_locks::NameLocks;
 use super::create::creator::{Creator, Interruption};
-use super::create::{CreateError, CreateRequest, CreatedLink};
+use super::create::{CreateError, CreateLinks, CreateRequest, CreatedLink};
 use super::manage::{LinkError, ManageLinks, RowMode, Update, UpdatedRow};
 use crate::access::author::Author;
 use crate::access::keys::IdentifyCallers;
@@ -221,6 +223,8 @@ impl Bulk {
             Box::pin(self.links.create.dry_run(self.creator.author, &request)).await?;
             if mode.update.is_some() {
                 Box::pin(self.foresee_taken_names::<D>(&request)).await?;
+            } else if let Some(link) = Box::pin(self.links.create.foresee_own_name(&request)).await? {
+                return Ok(Outcome::Done(done(&link, false, Update::default())));
             }
             return Ok(Outcome::Accepted);
         }
@@ -248,13 +252,49 @@ impl Bulk {
 }
 
 /// Which of these rows an earlier request with the idempotency key `key` has created.
-pub async fn repeated_rows(links: &ManageLinks, creator: &Creator, key: &str, numbers: Vec<usize>) -> HashSet<usize> {
+async fn repeated_rows(links: &ManageLinks, creator: &Creator, key: &str, numbers: Vec<usize>) -> HashSet<usize> {
     let mut used = HashSet::new();
     for numbers in numbers.chunks(ADMITTED_TOGETHER) {
         let keys = numbers.iter().map(|number| row_key(key, *number)).collect();
         used.extend(links.create.find_used(creator.author.owner(), keys).await);
     }
     numbers.into_iter().filter(|number| used.contains(&row_key(key, *number))).collect()
+}
+
+/// The links of those rows that an earlier request with the idempotency key `key` has created, as they are now. Links
+/// that belong to another team by now are left out.
+pub async fn links_of_rows(
+    links: &ManageLinks,
+    creator: &Creator,
+    key: &str,
+    numbers: &[usize],
+) -> Result<HashMap<usize, Link>, StoreError> {
+    let (owner, store) = (creator.author.owner(), &links.create.store);
+    let mut found = HashMap::new();
+    for numbers in numbers.chunks(ADMITTED_TOGETHER) {
+        let rows: HashMap<_, _> = numbers.iter().map(|number| (row_key(key, *number), *number)).collect();
+        let requests = store.find_requests(owner, rows.keys().cloned().collect()).await?;
+        let stored = try_join_all(requests.iter().map(|request| store.find(request.link))).await?;
+        for (request, link) in requests.iter().zip(stored) {
+            found.extend(link.filter(|link| link.owner == owner).map(|link| (rows[&request.idempotency.key], link)));
+        }
+    }
+    Ok(found)
+}
+
+/// Lets [`links_of_rows`] find these links under further numbers, for as long as an idempotency key lasts.
+pub async fn note_rows(
+    links: &ManageLinks,
+    creator: &Creator,
+    key: &str,
+    rows: &[(usize, Key)],
+) -> Result<(), StoreError> {
+    let CreateLinks { store, retention, .. } = &*links.create;
+    for rows in rows.chunks(ADMITTED_TOGETHER) {
+        let rows = rows.iter().map(|(number, link)| (row_key(key, *number), *link)).collect();
+        store.note_requests(creator.author.owner(), rows, retention.stamp()).await?;
+    }
+    Ok(())
 }
 
 /// The idempotency key of one row.

@@ -23,7 +23,7 @@ use super::connection::ANSWERED_WITHIN;
 use super::row::{self, owner_id, select_page};
 use super::statements::within;
 use super::{PgStore, failed};
-use crate::new_links::earlier_request;
+use crate::new_links::{NO_REQUEST_HASH, earlier_request};
 use crate::on_domain::{FEW, on_domain};
 use crate::paging;
 
@@ -36,6 +36,22 @@ const FORGET: &str = "
 impl LinkStore for PgStore {
     async fn create(&self, links: Vec<NewLink>) -> Result<Vec<CreateOutcome>, StoreError> {
         self.create_batch(links).await
+    }
+
+    async fn note_requests(&self, owner: OwnerId, links: Vec<(String, Key)>, now: UnixMs) -> Result<(), StoreError> {
+        // The order keeps two such statements from a deadlock.
+        const NOTE: &str = "
+            INSERT INTO idempotency (owner_id, idempotency_key, request_hash, link_key, created, created_at)
+            SELECT $1, name, $2, key, true, $3 FROM unnest($4::text[], $5::bigint[]) AS noted (name, key) ORDER BY name
+            ON CONFLICT (owner_id, idempotency_key)
+            DO UPDATE SET link_key = excluded.link_key, created_at = excluded.created_at";
+        let names: &Vec<&str> = &links.iter().map(|(name, _)| name.as_str()).collect();
+        let keys: &Vec<i64> = &links.iter().map(|(_, key)| key.get()).collect();
+        let note = |mut db: Connection| async move {
+            let note = sqlx::query(NOTE).bind(owner_id(owner)).bind(NO_REQUEST_HASH).bind(now.get());
+            note.bind(names).bind(keys).execute(&mut *db).await.map(drop)
+        };
+        self.run_repeatable("note idempotency keys", note).await
     }
 
     async fn find_requests(

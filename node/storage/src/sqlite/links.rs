@@ -19,7 +19,7 @@ use stint_model::values::timestamp::UnixMs;
 use super::create::create_pointer;
 use super::row::{LinkRow, values};
 use super::{SqliteStore, begin, failed};
-use crate::new_links::earlier_request;
+use crate::new_links::{NO_REQUEST_HASH, earlier_request};
 use crate::portable::bind;
 use crate::portable::records::{self, EditWrites};
 use crate::{columns, link_row};
@@ -46,6 +46,23 @@ impl LinkStore for SqliteStore {
             .await
             .map_err(failed("find a link"))?;
         row.map(Link::try_from).transpose()
+    }
+
+    async fn note_requests(&self, owner: OwnerId, links: Vec<(String, Key)>, now: UnixMs) -> Result<(), StoreError> {
+        let note = "INSERT OR REPLACE INTO idempotency (owner_id, idempotency_key, request_hash, link_key, created, created_at)
+                    SELECT ?, value ->> 0, ?, value ->> 1, true, ? FROM json_each(?)";
+        let links: Value = links.into_iter().map(|(name, key)| serde_json::json!([name, key.get()])).collect();
+        let mut writer = self.writer().await?;
+        sqlx::query(note)
+            .bind(owner.0)
+            .bind(NO_REQUEST_HASH)
+            .bind(now.get())
+            .bind(links.to_string())
+            .execute(&mut *writer)
+            .await
+            .map_err(failed("note idempotency keys"))?;
+        writer.done();
+        Ok(())
     }
 
     async fn find_requests(

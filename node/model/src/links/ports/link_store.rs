@@ -307,6 +307,9 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
         idempotency_keys: Vec<String>,
     ) -> Result<Vec<EarlierRequest>, StoreError>;
 
+    /// Notes that each of these idempotency keys leads to a link, in place of what it led to before.
+    async fn note_requests(&self, owner: OwnerId, links: Vec<(String, Key)>, now: UnixMs) -> Result<(), StoreError>;
+
     /// The link with this key, after the last acknowledged change. It can be deleted (a tombstone).
     async fn find(&self, key: Key) -> Result<Option<Link>, StoreError>;
 

@@ -1,7 +1,32 @@
-//! Recognises a text that a spreadsheet has read as a value, and saved in another notation.
+//! Recognises a text that a spreadsheet would read as a value, or has saved in another notation.
 
 /// How the months begin, in English and German.
 const MONTHS: &str = "jan feb mar mär apr may mai jun jul aug sep oct okt nov dec dez";
+
+/// The months in English, German, French, Spanish, Italian, Portuguese, Dutch and Polish.
+const MONTH_NAMES: &str = "\
+    january february march april may june july august september october november december \
+    januar jänner februar märz mrz mai juni juli oktober dezember \
+    janvier février mars avril juin juillet août septembre octobre novembre décembre \
+    enero febrero marzo abril mayo junio julio agosto septiembre octubre noviembre diciembre \
+    gennaio febbraio aprile maggio giugno luglio settembre ottobre dicembre \
+    janeiro fevereiro março maio junho julho setembro outubro novembro dezembro \
+    januari februari maart mrt mei augustus \
+    styczeń luty marzec kwiecień maj czerwiec lipiec sierpień wrzesień październik listopad grudzień";
+/// The other words in numbers, times, dates and amounts of money.
+const NOTATIONS: &str = "e t z a p am pm de 年 月 日 時 时 分 秒 년 월 일 r kr zł chf";
+const TRUTH_VALUES: &str = "true false wahr falsch vrai faux verdadero falso vero verdadeiro waar onwaar prawda fałsz";
+
+/// Whether a spreadsheet, in some locale, may read this text as a number, a date or a truth value. If in doubt, it may.
+pub(super) fn looks_like_value(text: &str) -> bool {
+    let text = text.trim().to_lowercase();
+    if !text.contains(char::is_numeric) {
+        return TRUTH_VALUES.split(' ').any(|word| word == text);
+    }
+    let is_month = |word: &str| word.chars().count() >= 3 && MONTH_NAMES.split(' ').any(|name| name.starts_with(word));
+    let mut words = text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty());
+    words.all(|word| is_month(word) || NOTATIONS.split(' ').any(|known| known == word))
+}
 
 /// Whether a spreadsheet, in some locale, can read the cell `typed` as a number, a date or a truth value, and save that
 /// as `saved`. For example, `007` becomes `7`, and `1/2` becomes `01/02/27`.

@@ -55,10 +55,16 @@ pub(super) struct Choices {
     pub(super) decimal_mark: String,
     pub(super) folder: String,
     pub(super) time_zone: String,
+    /// The browser's zone when the import began.
+    pub(super) own_zone: String,
     pub(super) sheet: String,
     pub(super) site: String,
     /// Not empty if a row updates the team's existing link with the same name.
     pub(super) update: String,
+    /// Not empty if the edited cells of a saved table replace what has changed since it was saved.
+    pub(super) overwrite: String,
+    /// Not empty if rows without a name get new links, although they were imported with other settings.
+    pub(super) again: String,
     /// The default short domain, for rows whose own host isn't a short domain of this site.
     pub(super) domain: String,
     /// Not empty if the user agrees that rows of unknown hosts change links on `domain`.
@@ -194,6 +200,8 @@ impl Choices {
             format: pick(&self.format, [("text", Format::Text), ("csv", Format::Csv)]).unwrap_or_default(),
             keep_codes: true,
             update: !self.update.is_empty(),
+            overwrite: !self.overwrite.is_empty(),
+            own_zone: given(&self.own_zone).and_then(|name| time_zone::find(&name).ok()),
             site: given(&self.site)
                 .map(|site| site.parse())
                 .transpose()
@@ -246,9 +254,12 @@ impl Choices {
             decimal_mark,
             folder,
             time_zone,
+            own_zone,
             sheet,
             site,
             update,
+            overwrite,
+            again,
             domain,
             other_hosts,
             target,
@@ -261,9 +272,12 @@ impl Choices {
             ("decimal_mark", decimal_mark),
             ("folder", folder),
             ("time_zone", time_zone),
+            ("own_zone", own_zone),
             ("sheet", sheet),
             ("site", site),
             ("update", update),
+            ("overwrite", overwrite),
+            ("again", again),
             ("domain", domain),
             ("other_hosts", other_hosts),
             ("target", target),

@@ -1,7 +1,6 @@
 //! The second step: what an import would do, and the choices that change it.
 
 use askama::Template;
-use jiff::tz::TimeZone;
 use serde_json::Value;
 use stint_api::format::{number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
@@ -42,6 +41,10 @@ struct Found {
     /// The heading above the row numbers, such as "Line".
     unit: String,
     links: u64,
+    /// How many of the links will be created. The team has the others already.
+    new: u64,
+    /// How many rows without a name were imported from this file with other settings.
+    with_other_settings: u64,
     refused: u64,
     /// How many of the refused rows still get a link, but not with all requested names.
     incomplete: u64,
@@ -78,7 +81,13 @@ struct Column {
 }
 
 impl PreviewPage {
-    pub(super) fn new(layout: Layout, upload: Upload, domains: Domains, reading: Result<Reading, ReadFailure>) -> Self {
+    pub(super) fn new(
+        layout: Layout,
+        upload: Upload,
+        domains: Domains,
+        reading: Result<Reading, ReadFailure>,
+        zone: &Zone,
+    ) -> Self {
         let is_about_column = |remedy: &Remedy| {
             matches!(remedy, Remedy::Column(..) | Remedy::Drop(_)) || reading.is_ok() && !remedy.suggestion().is_empty()
         };
@@ -101,7 +110,7 @@ impl PreviewPage {
         let needs_setting = !reading.as_ref().is_ok_and(|reading| {
             reading.doubts.iter().filter_map(|doubt| doubt.refusal.remedy.as_ref()).all(is_about_column)
         });
-        let found = reading.ok().map(|reading| Found::new(&reading, &upload));
+        let found = reading.ok().map(|reading| Found::new(&reading, &upload, zone));
         Self { layout, upload, domains, doubts, needs_setting, found }
     }
 
@@ -120,8 +129,8 @@ impl PreviewPage {
 }
 
 impl Found {
-    fn new(reading: &Reading, upload: &Upload) -> Self {
-        let Reading { options, layout, rows, outcomes, suggested, doubts: _ } = reading;
+    fn new(reading: &Reading, upload: &Upload, zone: &Zone) -> Self {
+        let Reading { options, layout, rows, outcomes, suggested, with_other_settings, .. } = reading;
         let (mut summary, mut refusals) = (Summary::default(), Vec::new());
         for (row, outcome) in rows.iter().zip(outcomes) {
             summary.add(row, outcome.as_ref());
@@ -153,6 +162,8 @@ impl Found {
             source: shown(&in_own_words(&layout.source)),
             unit: heading(layout.unit),
             links: summary.links(),
+            new: summary.created,
+            with_other_settings: *with_other_settings,
             refused: summary.refused,
             examples: examples(accepted, options),
             columns: columns.collect(),
@@ -160,7 +171,7 @@ impl Found {
             refusals,
             incomplete: summary.incomplete,
             counts: summary.links,
-            differences: Differences::of(rows, outcomes),
+            differences: Differences::of(rows, outcomes, zone),
             seen: fingerprint(outcomes),
             guessed_hosts: summary.guessed_hosts(),
         }
@@ -200,7 +211,7 @@ impl Example {
     fn new(row: &Row, options: &Options) -> Option<Self> {
         let link = row.link.as_ref().ok()?.as_ref()?;
         let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
-        let zone = Zone(options.time_zone.clone().unwrap_or(TimeZone::UTC));
+        let zone = Zone(row.time_zone(options));
         let moment = |value: Option<&Value>| value?.as_str()?.parse::<UnixMs>().ok();
         // A creation date in the future isn't shown, because the import replaces it by the current time.
         let created = moment(restored("created_at")).filter(|created| options.now.is_none_or(|now| *created <= now));

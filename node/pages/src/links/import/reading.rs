@@ -1,5 +1,6 @@
 //! Reads an upload into memory, within the limits of the page. This takes too long for the threads that serve requests.
 
+use std::collections::HashSet;
 use std::io::Cursor;
 
 use axum::body::Bytes;
@@ -31,6 +32,10 @@ pub(super) struct Reading {
     /// Ambiguities in the input, which the user must resolve before the import can begin.
     pub(super) doubts: Vec<Stop>,
     pub(super) suggested: Vec<(String, Field)>,
+    /// The indexes of the rows that get the link of an earlier import.
+    pub(super) recalled: HashSet<usize>,
+    /// How many rows without a name were imported from this file before, with other settings.
+    pub(super) with_other_settings: u64,
 }
 
 /// Why an input wasn't read.
@@ -61,7 +66,16 @@ impl Reading {
         for row in &mut rows {
             forecast.check(row);
         }
-        let mut reading = Self { options, layout, rows, outcomes: Vec::new(), doubts, suggested };
+        let mut reading = Self {
+            options,
+            layout,
+            rows,
+            outcomes: Vec::new(),
+            doubts,
+            suggested,
+            recalled: HashSet::new(),
+            with_other_settings: 0,
+        };
         reading.predict(Vec::new());
         Ok(reading)
     }

@@ -9,15 +9,18 @@ use base64::engine::general_purpose::STANDARD;
 use csv::{QuoteStyle, WriterBuilder};
 use serde_json::Value;
 use stint_api::format::{number, sentence, without_scheme};
-use stint_api::http::html::layout::Layout;
+use stint_api::http::html::layout::{Layout, Section};
+use stint_api::http::html::session::Session;
 use stint_api::http::links::new_links::drafts::create_rows;
 use stint_api::http::state::{Api, RequestId};
-use stint_import::{Answer, EffectKind, Made, Outcome, Row, Summary};
+use stint_import::{Answer, EffectKind, Made, Outcome, Record, Row, Summary};
 use stint_model::links::tables::spreadsheet::{safe, safe_url};
 use stint_model::ports::entropy::random_128;
+use stint_model::ports::error_chain::Chain;
 use stint_service::links::create::creator::Creator;
 
 use super::differences::Differences;
+use super::earlier::is_nameless;
 use super::form::Upload;
 use super::once;
 use super::preview::{LISTED, count};
@@ -30,6 +33,8 @@ const SHOWN_LINKS: usize = 20;
 #[template(path = "import_results.html")]
 pub(super) struct ResultsPage {
     layout: Layout,
+    /// Whether the input is an update from "Save as CSV", which is outdated now.
+    is_saved_table: bool,
     upload: Upload,
     summary: Summary,
     differences: Differences,
@@ -47,18 +52,29 @@ pub(super) struct ResultsPage {
 /// Creates the links of all rows that weren't refused.
 pub(super) async fn import(
     api: &Arc<Api>,
-    layout: Layout,
+    session: &Session,
     creator: Creator,
     request_id: &RequestId,
     upload: Upload,
     reading: &Reading,
 ) -> ResultsPage {
     let (requests, mut results) = (reading.requests(), reading.outcomes.clone());
-    let numbers = once::numbers(&reading.rows, &upload.file_hash());
+    let file_hash = upload.file_hash();
+    let numbers = once::numbers(&reading.rows, &file_hash);
     let numbered: Vec<_> = requests.iter().map(|(at, link)| (numbers[*at], *link)).collect();
     let made = once::create(api, &creator, request_id, &numbered).await;
+    let nameless = requests.iter().map(|(at, _)| *at).filter(|at| is_nameless(&reading.rows[*at]));
+    let nameless: Vec<_> = nameless.map(|at| (numbers[at], once::line_number(&file_hash, &reading.rows[at]))).collect();
+    // The links exist, so their results must be shown even then.
+    if let Err(error) = once::note_lines(api, &creator, &nameless).await {
+        tracing::warn!(error = %Chain(&error), "an import's rows can't be noted, so other settings would repeat them");
+    }
     let mut refused_as_repeats = Vec::new();
-    for ((at, link), result) in requests.into_iter().zip(made) {
+    for ((at, link), mut result) in requests.into_iter().zip(made) {
+        // A repeated request gets the status of the first one.
+        if result.status == 201 && reading.recalled.contains(&at) {
+            result.status = 200;
+        }
         if link.get("alias").is_some() && result.is_key_reused() {
             refused_as_repeats.push((at, link));
         }
@@ -72,7 +88,7 @@ pub(super) async fn import(
         results[at] = Some(outcome(&reading.rows[at], result));
     }
     create_siblings(api, &creator, &numbers, request_id, &reading.rows, &mut results).await;
-    let differences = Differences::of(&reading.rows, &results);
+    let differences = Differences::of(&reading.rows, &results, &session.zone);
     let (mut summary, mut outcomes, mut postponed) = (Summary::default(), Vec::new(), None);
     for (row, outcome) in reading.rows.iter().zip(results) {
         if let Some(Outcome { result: Err(refusal), .. }) = &outcome
@@ -96,7 +112,9 @@ pub(super) async fn import(
     let (links, refusals) = (links.take(SHOWN_LINKS).collect(), refusals.take(LISTED).collect());
     let (unit, notes) = (heading(reading.layout.unit), notes(&summary, &reading.layout));
     let table = STANDARD.encode(table(reading.layout.unit, &outcomes));
-    ResultsPage { layout, upload, summary, differences, unit, notes, links, refusals, postponed, table }
+    let layout = Layout::new(api, Some(session), Section::Links);
+    let is_saved_table = reading.rows.iter().flat_map(Row::requests).any(Record::has_saved_cells);
+    ResultsPage { layout, is_saved_table, upload, summary, differences, unit, notes, links, refusals, postponed, table }
 }
 
 /// Refines the predicted outcomes with a dry run against the existing links and the server's settings.

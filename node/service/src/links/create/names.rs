@@ -119,6 +119,32 @@ impl CreateLinks {
         }
     }
 
+    /// For a dry run: what [`Self::use_existing`] would do if the team has used the request's alias. Returns the link
+    /// that the request would get, or `None` if it would get a new one. Other teams' names stay hidden.
+    pub(crate) async fn foresee_own_name(&self, request: &CreateRequest) -> Result<Option<Link>, CreateError> {
+        let Some(alias) = request.alias.as_ref().filter(|_| request.owner != OwnerId::ANONYMOUS) else {
+            return Ok(None);
+        };
+        let found = self.resolve.find_latest_on(request.domain, alias.as_str()).await?;
+        let Some(link) = found.filter(|link| link.owner == request.owner && link.domain() == request.domain) else {
+            return Ok(None);
+        };
+        let is_same = match (&link.content, &request.content) {
+            // A dry run has no rate limit, so it must not tell whether a password is right.
+            (Some(existing), _) if request.password.is_some() && existing.options.password_hash.is_some() => {
+                return Ok(None);
+            }
+            (Some(existing), Some(wanted)) => {
+                request.reuse != Some(false) && self.satisfies(existing, wanted.clone(), request).await?
+            }
+            (None, Some(_)) if request.restored.is_none() && link.naming.reclaim_until > Some(self.now()) => {
+                return Ok(None);
+            }
+            _ => false,
+        };
+        if is_same { Ok(Some(link)) } else { Err(CreateError::AliasTaken(alias.clone())) }
+    }
+
     /// Checks that a request that found `link` by an additional `name` also lists its shown name, or all names with
     /// `confirms_each_name`. All names share one target, so the request would change them all.
     pub(crate) fn check_names_are_listed(

@@ -13,6 +13,8 @@ pub(super) struct SavedRow<'a> {
     cells: &'a SavedCells,
     pub(super) edited: FieldSet,
     unedited: FieldSet,
+    /// The edited cells that don't count, because their fields were changed since, too. They aren't in `edited`.
+    outdated: FieldSet,
 }
 
 /// How a row has met the changes that were made since it was saved.
@@ -22,7 +24,9 @@ pub struct SinceSaved {
     pub unedited: FieldSet,
     /// The fields whose newer value an edited cell has replaced.
     pub overwritten: FieldSet,
-    /// The link was deleted, and the row has no edits.
+    /// The fields that keep their newer value, or stay deleted, although their cells were edited.
+    pub contested: FieldSet,
+    /// The link was deleted, and the row doesn't bring it back.
     pub stays_deleted: bool,
 }
 
@@ -49,7 +53,16 @@ impl ManageLinks {
         };
         let all = mode.update.unwrap_or_default();
         let edited = all.filter(is_edited);
-        Some(SavedRow { cells, edited, unedited: all.filter(|field| !edited.has(field)) })
+        let outdated = match &link.content {
+            Some(stored) if mode.keeps_newer => edited.filter(|field| is_newer(cells, field, stored)),
+            _ => FieldSet::default(),
+        };
+        Some(SavedRow {
+            cells,
+            edited: edited.filter(|field| !outdated.has(field)),
+            unedited: all.filter(|field| !edited.has(field)),
+            outdated,
+        })
     }
 }
 
@@ -58,13 +71,21 @@ impl SavedRow<'_> {
         self.cells.had_password()
     }
 
-    /// `old` is the link's content before the row has `changed` it.
-    pub(super) fn compare(&self, old: &LinkContent, changed: FieldSet) -> SinceSaved {
-        let is_newer = |field| field != LinkField::OtherNames && !self.cells.is_unchanged(field, old);
+    /// `old` is the link's content before the row has `changed` it, and `wanted` is the row's.
+    pub(super) fn compare(&self, old: &LinkContent, wanted: &LinkContent, changed: FieldSet) -> SinceSaved {
+        let is_newer = |field| is_newer(self.cells, field, old);
+        // A link that already has the value of an edited cell is no conflict.
+        let contested = self.outdated.difference(old, wanted).fields().filter_map(LinkField::named).collect();
         SinceSaved {
             unedited: self.unedited.filter(is_newer),
             overwritten: changed.filter(is_newer),
+            contested,
             stays_deleted: false,
         }
     }
+}
+
+/// Whether the link's field has changed since its row was saved.
+fn is_newer(cells: &SavedCells, field: LinkField, stored: &LinkContent) -> bool {
+    field != LinkField::OtherNames && !cells.is_unchanged(field, stored)
 }

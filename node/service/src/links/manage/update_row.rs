@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use stint_model::access::Scope;
 use stint_model::access::permit::{Permit, WriteLinks};
 use stint_model::links::alias::Alias;
+use stint_model::links::campaign;
 use stint_model::links::history::FieldChange;
 use stint_model::links::link::field::{FieldKind, LinkField};
 use stint_model::links::link::{Link, LinkContent, max_former_codes};
@@ -25,6 +26,7 @@ use crate::links::create::{CreateError, CreateRequest};
 
 /// How a row of a bulk request is applied. By default, it only creates a link.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent choices")]
 pub struct RowMode {
     /// The fields that an existing link takes from the row.
     pub update: Option<FieldSet>,
@@ -38,6 +40,9 @@ pub struct RowMode {
     pub keep_if: BTreeMap<String, Value>,
     /// The values that the row had when it was saved. A field that still has its value is skipped.
     pub saved_cells: Option<SavedCells>,
+    /// With `saved_cells`: a field that was changed since then keeps its value, even if the row has another one, and a
+    /// deleted link stays deleted.
+    pub keeps_newer: bool,
     /// The row says that its link has a password, but doesn't contain it. So the row may only update a link that has a
     /// password.
     pub needs_password: bool,
@@ -99,7 +104,21 @@ impl Match<'_> {
                 }
             }
         }
-        fields.difference(old, &self.wanted)
+        let mut change = fields.difference(old, &self.wanted);
+        if let Some(url) = &change.url {
+            let mut changed = old.clone();
+            change.clone().apply(&mut changed);
+            let followed = campaign::change_of_other_targets(old, &changed, url);
+            // A saved table has the old campaign in all its cells. In any other, a cell says what its writer wants.
+            let follows = |field| self.saved.is_some() || !fields.has(field);
+            if follows(LinkField::Rules) {
+                change.rules = followed.rules.or(change.rules);
+            }
+            if follows(LinkField::ExpiredUrl) {
+                change.expired_url = followed.expired_url.or(change.expired_url);
+            }
+        }
+        change
     }
 
     /// The protection and names that the link still has with the content `new`, and that the row doesn't give it.
@@ -147,8 +166,10 @@ impl ManageLinks {
             return if by.is_operator() { Err(taken()) } else { Ok(None) };
         }
         let saved = self.saved_row(&link, name, row, mode);
-        if link.content.is_none() && saved.as_ref().is_some_and(|saved| saved.edited == FieldSet::default()) {
-            let since_saved = SinceSaved { stays_deleted: true, ..SinceSaved::default() };
+        if let Some(saved) = saved.as_ref().filter(|_| link.content.is_none())
+            && (mode.keeps_newer || saved.edited == FieldSet::default())
+        {
+            let since_saved = SinceSaved { stays_deleted: true, contested: saved.edited, ..SinceSaved::default() };
             let details = Some(Box::new(UpdateDetails { since_saved, ..UpdateDetails::default() }));
             return Ok(Some(UpdatedRow { link, update: Update { details, ..Update::default() }, names_error: None }));
         }
@@ -201,7 +222,7 @@ impl ManageLinks {
             details.get_or_insert_default().ignored_names = ignored_names;
         }
         let changed: FieldSet = changed.into_iter().collect();
-        let since_saved = matched.saved.as_ref().zip(old).map(|(saved, old)| saved.compare(old, changed));
+        let since_saved = matched.saved.as_ref().zip(old).map(|(saved, old)| saved.compare(old, wanted, changed));
         if let Some(since_saved) = since_saved.filter(|it| may_read && *it != SinceSaved::default()) {
             details.get_or_insert_default().since_saved = since_saved;
         }

@@ -93,6 +93,10 @@ impl LinkStore for GatedStore {
         unreachable!("these tests don't call this")
     }
 
+    async fn note_requests(&self, _: OwnerId, _: Vec<(String, Key)>, _: UnixMs) -> Result<(), StoreError> {
+        unreachable!("these tests don't call this")
+    }
+
     async fn find(&self, key: Key) -> Result<Option<Link>, StoreError> {
         self.reads.fetch_add(1, Ordering::Relaxed);
         let answer = self.check_is_up().map(|()| self.links.lock().get(&key).cloned());

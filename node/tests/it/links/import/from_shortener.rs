@@ -64,6 +64,12 @@ async fn shlink(
     Ok(json!({ "shortUrls": { "data": data, "pagination": { "totalItems": shortener.links.len() } } }).to_string())
 }
 
+async fn rules_of_shlink() -> String {
+    let conditions = json!([{ "type": "device", "matchKey": null, "matchValue": "ios" }]);
+    let rule = json!({ "longUrl": "https://example.com/app", "priority": 1, "conditions": conditions });
+    json!({ "defaultLongUrl": "https://example.com/7", "redirectRules": [rule] }).to_string()
+}
+
 async fn yourls(State(shortener): State<Shared>, form: String) -> (StatusCode, String) {
     let form: HashMap<_, _> = url::form_urlencoded::parse(form.as_bytes()).into_owned().collect();
     let [start, size] = ["start", "limit"].map(|name| form.get(name).map_or(0, |number| number.parse().unwrap()));
@@ -100,6 +106,7 @@ impl Setup {
         let routes = Router::new()
             .route("/shlink/rest/health", get(async || json!({ "status": "pass", "version": "4.5.0" }).to_string()))
             .route("/shlink/rest/v3/short-urls", get(shlink))
+            .route("/shlink/rest/v3/short-urls/n7/redirect-rules", get(rules_of_shlink))
             .route("/yourls/yourls-api.php", post(yourls))
             .with_state(Arc::clone(&shortener));
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -159,7 +166,8 @@ async fn all_links_of_shlink_arrive_while_it_restarts_and_gets_new_ones() {
     let (status, said) = setup.import("/shlink/", KEY, &[]).await;
     assert_eq!(status, 0, "{said}");
     assert!(said.contains(&format!("{} created, 0 reused, 0 refused", setup.shortener.lock().links.len())), "{said}");
-    assert!(said.contains("links with rules (1): https://old.example/n7"), "{said}");
+    let rules = setup.node.client().get("/api/v1/links/n7").await.json()["rules"].take();
+    assert_eq!(rules, json!([{ "url": "https://example.com/app", "devices": ["ios"] }]));
     setup.has_all_links().await;
 }
 

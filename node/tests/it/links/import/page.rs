@@ -1,5 +1,8 @@
 //! The import in the browser: the preview, the import itself, its results, and what it refuses.
 
+mod repeating;
+mod tables;
+
 use std::fmt::Write as _;
 
 use axum::body::Body;
@@ -56,6 +59,12 @@ impl Person {
     async fn confirm(&self, page: &Response, choices: &[(&str, &str)]) -> Response {
         let (input, confirmed) = (value(page, "input"), value(page, "confirmed"));
         self.submit(&[&[("input", input.as_str()), ("confirmed", &confirmed)], choices].concat()).await
+    }
+
+    /// Previews a file, and imports it.
+    async fn import(&self, file: &str, choices: &[(&str, &str)]) -> Response {
+        let preview = self.submit(&[&[("file", file)], choices].concat()).await;
+        self.confirm(&preview, choices).await
     }
 
     async fn links(&self) -> usize {
@@ -327,7 +336,7 @@ async fn the_preview_of_an_old_table_says_what_is_kept_and_what_is_lost() {
     let preview = person.submit(&[("file", &table.text().replace("Saved", "Mine")), ("update", "yes")]).await;
     says(&preview, 200, "The newer “url” stays");
     says(&preview, 200, "“title” was also changed since the file was saved");
-    person.confirm(&preview, &[("update", "yes")]).await;
+    person.import(&table.text().replace("Saved", "Mine"), &[("update", "yes"), ("overwrite", "yes")]).await;
     let link = person.client.get("/api/v1/links/sale").await.json();
     assert_eq!([&link["url"], &link["title"]], ["https://example.com/new", "Mine"]);
 }

@@ -19,7 +19,7 @@ const COLUMNS: [(&str, [(&str, &str); 3]); 10] = [
         ],
     ),
     ("title", [("null", ""), (r#""=A  1""#, "'=A  1"), (r#""Ünd""#, "Ünd")]),
-    ("notes", [("null", ""), (r#""N/A""#, "N/A"), (r#""a\nb""#, "a\r\nb")]),
+    ("notes", [(r#""007""#, "'007"), (r#""N/A""#, "N/A"), (r#""a\nb""#, "a\r\nb")]),
     ("tags", [("[]", ""), (r#"["a|b"]"#, "a|b"), (r#"["x","y"]"#, "x, y")]),
     (
         "expires_at",
@@ -57,7 +57,8 @@ fn fields(fates: &[Fate], pick: impl Fn(&Fate) -> Option<usize>) -> Value {
 
 /// The first row has the headings.
 async fn saved_table(node: &TestNode) -> Vec<Vec<String>> {
-    let table = Browser::signed_in(&node.client(), &node.key).await.open("/ui/links.csv").await;
+    let browser = Browser::signed_in(&node.client(), &node.key).await;
+    let table = browser.in_zone("Asia/Kathmandu").open("/ui/links.csv").await;
     let reader = csv::ReaderBuilder::new().has_headers(false).from_reader(table.text().as_bytes());
     reader.into_deserialize().map(Result::unwrap).collect()
 }
@@ -89,8 +90,9 @@ async fn after_any_edits_of_a_table_and_of_its_links_an_update_changes_exactly_t
     let sometimes = |share| proptest::option::weighted(share, 0..3_usize);
     let row = (proptest::collection::vec((0..2_usize, sometimes(0.3), sometimes(0.15)), COLUMNS.len()), 0..5);
     let mut runner = TestRunner::default();
-    for without in [&[][..], &["has_options", "clicks", "title", "max_visits", "visits", "drawn_code"]] {
-        let rows = proptest::collection::vec(row.clone(), 60).new_tree(&mut runner).unwrap().current();
+    let fewer = ["has_options", "clicks", "title", "max_visits", "visits", "drawn_code"];
+    for (without, overwrites) in [(&[][..], false), (&[], true), (&fewer, false)] {
+        let rows = proptest::collection::vec(row.clone(), 40).new_tree(&mut runner).unwrap().current();
         let node = TestNode::start().await;
         let (client, path) = (node.client(), |number| format!("/api/v1/links/link-{number}"));
         for (number, (fates, _)) in rows.iter().enumerate() {
@@ -111,22 +113,24 @@ async fn after_any_edits_of_a_table_and_of_its_links_an_update_changes_exactly_t
         }
         // The second update finds its own changes.
         for _ in 0..2 {
-            update(&node, &table, without, &[]).await;
+            update(&node, &table, without, if overwrites { &["--overwrite"] } else { &[] }).await;
             for (number, (fates, deletion)) in rows.iter().enumerate() {
                 let edit = |at: usize| {
                     let is_edit = |typed: &usize| value(at, *typed) != value(at, fates[at].0);
                     fates[at].2.filter(|typed| is_edit(typed) && !without.contains(&COLUMNS[at].0))
                 };
                 let link = link(&client, &format!("link-{number}")).await;
-                if *deletion == 0 && (0..COLUMNS.len()).all(|at| edit(at).is_none()) {
+                if *deletion == 0 && (!overwrites || (0..COLUMNS.len()).all(|at| edit(at).is_none())) {
                     assert_eq!(link["status"], 410, "{fates:?}");
                     continue;
                 }
                 for (at, (saved, theirs, _)) in fates.iter().enumerate() {
                     let unset = if COLUMNS[at].0.starts_with("forward_") { json!(false) } else { Value::Null };
+                    let newer = theirs.filter(|theirs| value(at, *theirs) != value(at, *saved));
+                    let winner = if overwrites { edit(at).or(newer) } else { newer.or(edit(at)) };
                     assert_eq!(
                         *link.get(COLUMNS[at].0).unwrap_or(&unset),
-                        value(at, edit(at).or(*theirs).unwrap_or(*saved)),
+                        value(at, winner.unwrap_or(*saved)),
                         "{fates:?}: {link}"
                     );
                 }
@@ -158,4 +162,33 @@ async fn a_copied_row_counts_whole_and_a_table_without_the_column_goes_back() {
     }
     update(&node, &[table[0].clone(), one.clone()], &["saved_cells"], &[]).await;
     assert_eq!(link(&client, "one").await["title"], "Saved");
+}
+
+#[tokio::test]
+async fn after_any_change_of_a_campaign_in_a_table_all_targets_that_had_the_old_one_have_the_new_one() {
+    const CAMPAIGNS: [&str; 4] = ["", "?utm_campaign=a", "?utm_campaign=b&utm_source=mail", "?utm_campaign=007"];
+    let node = TestNode::start().await;
+    let client = node.client();
+    let with = |campaign: &str| {
+        let [url, phone, afterwards] = ["a", "b", "c"].map(|host| format!("https://{host}.example/{campaign}"));
+        json!({ "url": url, "rules": [{ "url": phone, "devices": ["phone"] }], "expired_url": afterwards })
+    };
+    let changes: Vec<_> = CAMPAIGNS.iter().flat_map(|old| CAMPAIGNS.map(|new| (*old, new))).collect();
+    for (number, (old, _)) in changes.iter().enumerate() {
+        let mut link = with(old);
+        link["alias"] = json!(format!("link-{number}"));
+        client.create(&link).await;
+    }
+    let mut table = saved_table(&node).await;
+    for (number, (_, new)) in changes.iter().enumerate() {
+        *cell(&mut table, &format!("link-{number}"), "url") = format!("https://a.example/{new}");
+    }
+    for _ in 0..2 {
+        update(&node, &table, &[], &[]).await;
+        for (number, (old, new)) in changes.iter().enumerate() {
+            let link = link(&client, &format!("link-{number}")).await;
+            assert_eq!(link["rules"][0]["url"], with(new)["rules"][0]["url"], "{old} to {new}");
+            assert_eq!(link["expired_url"], with(new)["expired_url"], "{old} to {new}");
+        }
+    }
 }

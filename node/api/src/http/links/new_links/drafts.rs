@@ -189,6 +189,7 @@ pub(crate) fn answer_with(api: &Api, RowLink { key, alias, domain, created, upda
             warning,
             unedited: names(since_saved.unedited),
             overwritten: names(since_saved.overwritten),
+            contested: names(since_saved.contested),
             stays_deleted: since_saved.stays_deleted,
         },
         problem: None,

@@ -47,9 +47,6 @@ pub(super) async fn run(
         };
         console.note(done);
     }
-    if let Some(note) = download::note_on_rules(&path).with_context(|| format!("cannot read {}", path.display()))? {
-        console.note(note);
-    }
     let outcome = run_on_input(&args, connection, console).await;
     if !can_continue() {
         std::fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;

@@ -159,6 +159,7 @@ fn options(args: &ImportArgs, domains: Domains) -> Options {
         sheet: sheet.clone(),
         site: site.clone(),
         update: args.update,
+        overwrite: args.overwrite,
         domains,
         now: Some(UnixMs::from_clock(SystemClock.unix_ms())),
         ..Options::default()

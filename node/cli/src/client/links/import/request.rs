@@ -102,6 +102,11 @@ fn read_results(answer: http::Answer) -> Result<Vec<Answer>, ClientError> {
     let processed = results.iter().rposition(|result| !is_limited(result)).map_or(0, |last| last + 1);
     results.truncate(processed.max(1));
     for result in &results {
+        if let Some(problem) = result.problem.as_ref().filter(|it| it.detail.contains("unknown field `keep_newer`")) {
+            let detail = "this server can't yet keep what has changed since the table was saved; finish its upgrade, \
+                          or use --overwrite to let the edited cells replace such changes";
+            return Err(ClientError::Refused(Box::new(Rejection { detail: detail.to_owned(), ..problem.clone() })));
+        }
         // These errors concern the load or the server, not the row. The whole request must be repeated, because the
         // server may have created the links of later rows.
         if let Some(problem) = &result.problem

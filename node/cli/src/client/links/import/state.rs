@@ -18,6 +18,7 @@ const KEY_LIFETIME_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// The state of an import. All lines up to `line` are finished.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(super) struct State {
     /// The prefix of this import's idempotency keys.
     pub(super) import_id: String,
@@ -28,6 +29,8 @@ pub(super) struct State {
     keep_codes: bool,
     keep_teams: bool,
     update: bool,
+    #[serde(default)]
+    overwrite: bool,
     /// The flags that say how to read the input.
     reading: String,
     /// The value of `--domain`.
@@ -58,6 +61,7 @@ impl State {
             keep_codes: !args.new_codes,
             keep_teams: args.keep_teams,
             update: args.update,
+            overwrite: args.overwrite,
             reading: args.reading.to_string(),
             domain: args.domain.clone(),
             hosts: Hosts::default(),
@@ -133,6 +137,7 @@ impl State {
             (has_same_codes, codes.0.to_owned(), codes.1),
             (self.keep_teams == asked.keep_teams, with(self.keep_teams, "--keep-teams"), same_flags),
             (self.update == asked.update, with(self.update, "--update"), same_flags),
+            (self.overwrite == asked.overwrite, with(self.overwrite, "--overwrite"), same_flags),
             (self.domain == asked.domain, "with another --domain".to_owned(), same_flags),
             (self.format == asked.format, "with another --format".to_owned(), same_flags),
             (self.reading == asked.reading, "with other flags for reading its input".to_owned(), same_flags),

@@ -16,7 +16,19 @@ const ROUNDS: usize = 25;
 /// Names that a guess about folders, numbers or generated codes would mix up.
 const NAMES: [&str; 8] = ["graz", "fairs/graz", "fairs/linz", "de/fairs/graz", "payroll", "-straße", "4711.0", "4711"];
 /// Texts that a spreadsheet, or the reader of hand-made tables, would change.
-const TEXTS: [&str; 8] = ["-5% on hats", "'=1;+2", "N/A", "two  spaces", "a|b", "{x}", "say \"hi\";@x", "Plain"];
+const TEXTS: [&str; 11] = [
+    "007",
+    "March 2027",
+    "'1.0",
+    "-5% on hats",
+    "'=1;+2",
+    "N/A",
+    "two  spaces",
+    "a|b",
+    "{x}",
+    "say \"hi\";@x",
+    "Plain",
+];
 
 /// All links as the API lists them, by their short URLs.
 type Links = BTreeMap<String, Value>;
@@ -159,7 +171,8 @@ async fn with_links(dice: &mut Dice) -> TestNode {
 }
 
 async fn saved_table(node: &TestNode) -> String {
-    let table = Browser::signed_in(&node.client(), &node.key).await.open("/ui/links.csv").await;
+    let table =
+        Browser::signed_in(&node.client(), &node.key).await.in_zone("America/St_Johns").open("/ui/links.csv").await;
     let table = table.text().trim_start_matches('\u{feff}');
     assert!(table.contains("/fairs/linz") && !table.contains("/s/linz"), "{table}");
     table.to_owned()

@@ -39,12 +39,15 @@ pub(crate) struct ModeRequest {
     /// and a row without any other brings back no deleted link.
     #[schema(pattern = "^s(_([0-9a-f]{8})?){18,}$")]
     saved_cells: Option<String>,
+    /// With `saved_cells`: a field that was changed since then keeps its value, even if its cell was edited too, and a
+    /// deleted link stays deleted. By default, the row wins.
+    keep_newer: Option<bool>,
     /// Refuses the row unless it updates a link that isn't deleted. `url` can then be empty, unless `update` has it.
     needs_link: Option<bool>,
     /// Refuses the row unless it updates a link that has a password.
     needs_password: Option<bool>,
-    /// Checks the row, and changes nothing. A row that would be created gets 201 without a `code`, although its name
-    /// may be taken.
+    /// Checks the row, and changes nothing. A row that would be created gets 201 without a `code`, although
+    /// another team may have its name.
     dry_run: Option<bool>,
 }
 
@@ -60,6 +63,7 @@ impl ModeRequest {
             same_link: aliases("mode.same_link", &self.same_link.unwrap_or_default())?,
             keep_if,
             saved_cells: parse_optional("mode.saved_cells", self.saved_cells)?,
+            keeps_newer: self.keep_newer == Some(true),
             needs_link: self.needs_link == Some(true),
             needs_password: self.needs_password == Some(true),
             is_dry_run: self.dry_run == Some(true),

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use stint_model::durable::sync_directory_of;
@@ -22,12 +23,11 @@ use url::Url;
 
 use super::source::{Page, Source, short_url};
 use crate::client::Console;
-use crate::client::table::printable;
 
 /// The size of the pages in each pass. They are primes, so that their boundaries differ.
 const PAGE_SIZES: [usize; 4] = [997, 4999, 2003, 19_997];
-/// How many links the note about lost redirect rules lists.
-const NAMED: usize = 20;
+/// For how many links at a time the redirect rules are read.
+const RULES_AT_ONCE: usize = 8;
 /// A partial download older than this is discarded, because its links may have changed.
 const OUTDATED_AFTER: Duration = Duration::from_hours(24);
 
@@ -76,22 +76,6 @@ pub(super) async fn run(source: &Source, path: &Path, console: &mut Console<'_>)
     )
 }
 
-/// Names the links in the file that have redirect rules. Shlink's list doesn't say what they are.
-pub(super) fn note_on_rules(path: &Path) -> io::Result<Option<String>> {
-    let (mut count, mut first) = (0_u64, Vec::new());
-    for line in BufReader::new(File::open(path)?).lines() {
-        let line = line?;
-        if line.contains(r#""hasRedirectRules":true"#) {
-            count += 1;
-            if first.len() < NAMED {
-                first.extend(short_url(&serde_json::from_str(&line)?).map(str::to_owned));
-            }
-        }
-    }
-    let note = "note: redirect rules aren't imported, so all visitors get the default target";
-    Ok((count > 0).then(|| format!("{note}; links with rules ({count}): {}", printable(&first.join(", ")))))
-}
-
 impl<'a> Download<'a> {
     /// Opens the file. If an earlier run was killed within a line, that line is removed.
     fn open(source: &'a Source, path: &Path, total: usize) -> io::Result<Self> {
@@ -122,7 +106,7 @@ impl<'a> Download<'a> {
             if page.links.is_empty() {
                 break;
             }
-            self.keep(&page)?;
+            self.keep(&page).await?;
             console.show_progress(format_args!("read {} of {} links", self.known.len(), self.total));
             number += 1;
         }
@@ -150,7 +134,7 @@ impl<'a> Download<'a> {
     async fn read_newest(&mut self, size: usize) -> anyhow::Result<usize> {
         let mut page = self.page(0, size).await?;
         let (total, mut number) = (page.total, 1);
-        while self.keep(&page)? == size && number * size < self.total {
+        while self.keep(&page).await? == size && number * size < self.total {
             page = self.page(number, size).await?;
             number += 1;
         }
@@ -165,9 +149,11 @@ impl<'a> Download<'a> {
     }
 
     /// Adds the links that the file doesn't have yet. Returns their number.
-    fn keep(&mut self, page: &Page) -> anyhow::Result<usize> {
+    async fn keep(&mut self, page: &Page) -> anyhow::Result<usize> {
         let is_new = |link: &&Value| self.known.insert(identity(link), self.pass).is_none();
-        let lines: Vec<String> = page.links.iter().filter(is_new).map(|link| format!("{link}\n")).collect();
+        let new: Vec<Value> = page.links.iter().filter(is_new).cloned().collect();
+        let complete = stream::iter(new).map(|link| self.source.with_rules(link)).buffered(RULES_AT_ONCE);
+        let lines: Vec<String> = complete.map_ok(|link| format!("{link}\n")).try_collect().await?;
         self.file.write_all(lines.concat().as_bytes()).context("cannot save the links")?;
         Ok(lines.len())
     }

@@ -5,6 +5,7 @@
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use hyper::StatusCode;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 use stint_config::Secret;
 use url::Url;
@@ -106,10 +107,36 @@ impl Source {
             }
         };
         let page = self.client.send(&call, |answer| self.read_page(answer)).await;
-        page.map_err(|error| match (explain(error).to_string(), self.key.expose()) {
+        page.map_err(|error| self.without_key(error))
+    }
+
+    /// Adds a Shlink link's redirect rules, as JSON in the field `redirectRules`. Shlink has rules since 4.0, and its
+    /// list says since 4.3 which links have some.
+    pub(super) async fn with_rules(&self, mut link: Value) -> anyhow::Result<Value> {
+        if !matches!(self.product, Product::Shlink(3)) || link["hasRedirectRules"] == false {
+            return Ok(link);
+        }
+        let encoded = |field: &str| link[field].as_str().map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC));
+        let code = encoded("shortCode").context("Shlink lists a link without its short code")?;
+        let domain = encoded("domain").map_or_default(|domain| format!("?domain={domain}"));
+        let call = Call::get(format!("/rest/v3/short-urls/{code}/redirect-rules{domain}")).with_api_key(&self.key)?;
+        let read = |answer: Answer| match json(&answer) {
+            Some(body) if answer.status.is_success() => Ok(Some(body["redirectRules"].to_string())),
+            // The link was deleted meanwhile. If it had rules, the import refuses it.
+            _ if answer.status == StatusCode::NOT_FOUND => Ok(None),
+            _ => Err(ClientError::Unexpected { url: answer.url, status: answer.status, hint: String::new() }),
+        };
+        if let Some(rules) = self.client.send(&call, read).await.map_err(|error| self.without_key(error))? {
+            link["redirectRules"] = rules.into();
+        }
+        Ok(link)
+    }
+
+    fn without_key(&self, error: ClientError) -> anyhow::Error {
+        match (explain(error).to_string(), self.key.expose()) {
             (text, "") => anyhow!(text),
             (text, key) => anyhow!(text.replace(key, "***")),
-        })
+        }
     }
 
     fn read_page(&self, answer: Answer) -> Result<Page, ClientError> {

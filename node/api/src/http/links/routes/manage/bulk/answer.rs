@@ -73,7 +73,10 @@ pub(crate) struct BulkResult {
     /// With `mode.saved_cells`: the fields whose newer value the row has replaced.
     #[serde(skip_serializing_if = "Option::is_none")]
     overwritten: Option<Vec<String>>,
-    /// With `mode.saved_cells`: true if the link is deleted, and stays so because the row has no edits.
+    /// With `mode.keep_newer`: the fields whose edited cells weren't applied, because the link has changed since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    contested: Option<Vec<String>>,
+    /// With `mode.saved_cells`: true if the link is deleted, and the row doesn't bring it back.
     #[serde(skip_serializing_if = "Option::is_none")]
     stays_deleted: Option<bool>,
     /// Why no link was created. If there is also a `code`, the link was updated, but didn't get the row's new names.
@@ -160,6 +163,7 @@ impl BulkResult {
             warning,
             unedited,
             overwritten,
+            contested,
             stays_deleted,
         } = change;
         Self {
@@ -177,6 +181,7 @@ impl BulkResult {
             warning,
             unedited: unless_empty(unedited),
             overwritten: unless_empty(overwritten),
+            contested: unless_empty(contested),
             stays_deleted: stays_deleted.then_some(true),
             problem: None,
         }

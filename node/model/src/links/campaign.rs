@@ -1,7 +1,12 @@
-//! The campaign builder: the UTM parameters of a target as fields of their own. The rest of the target stays as it is.
+//! The campaign of a link: the UTM parameters of its target, which its other targets follow. The form, imports and
+//! updates from a table all use this rule. The rest of a target stays as it is.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use stint_model::links::target_url::{TargetUrl, around_query, takes_campaign};
+
+use super::link::LinkContent;
+use super::ports::link_store::LinkChange;
+use super::redirect::Rule;
+use super::target_url::{TargetUrl, around_query, takes_campaign};
 
 const NAMES: [&str; 5] = ["utm_campaign", "utm_source", "utm_medium", "utm_term", "utm_content"];
 /// The characters to percent-encode. Braces stay, for advertising platforms' placeholders such as `{{campaign.name}}`.
@@ -10,7 +15,7 @@ const RESERVED: &AsciiSet =
 
 /// Splits a URL into the URL without UTM parameters, and their values in the order of [`NAMES`]. A parameter that a
 /// text input can't hold, such as invalid UTF-8, stays in the URL.
-pub(super) fn split(url: &str) -> (String, [String; 5]) {
+pub fn split(url: &str) -> (String, [String; 5]) {
     let (mut values, (path, query, fragment)) = (<[String; 5]>::default(), around_query(url));
     let mut take = |parameter: &str| {
         let (name, value) = parameter.split_once('=')?;
@@ -25,7 +30,7 @@ pub(super) fn split(url: &str) -> (String, [String; 5]) {
 }
 
 /// Adds the non-empty UTM `values` to the URL, replacing parameters with the same names.
-pub(super) fn join(url: &str, values: [&str; 5]) -> String {
+pub fn join(url: &str, values: [&str; 5]) -> String {
     let given: Vec<_> = NAMES.into_iter().zip(values).filter(|(_, value)| !value.is_empty()).collect();
     if given.is_empty() || url.is_empty() || !takes_campaign(url) {
         return url.to_owned();
@@ -45,15 +50,43 @@ pub(super) fn join(url: &str, values: [&str; 5]) -> String {
 ///
 /// A UTM parameter that was pasted with the URL overrides an unedited field. A pasted `utm_campaign` drops all unedited
 /// fields, because they belong to the old campaign.
-pub(super) fn target(url: &str, typed: [&str; 5], old_url: &str, old: [&str; 5]) -> String {
+pub fn target(url: &str, typed: [&str; 5], old_url: &str, old: [&str; 5]) -> String {
     let is_pasted = |name| value_in(url, name).is_some_and(|value| Some(value) != value_in(old_url, name));
     let yields = |at: usize| typed[at] == old[at] && (is_pasted(NAMES[0]) || is_pasted(NAMES[at]));
     join(url, std::array::from_fn(|at| if yields(at) { "" } else { typed[at] }))
 }
 
+/// Another target of a link, after the link's own has changed from `old` to `new`: with the campaign of `new`.
+pub fn with_campaign(url: &str, old: &str, new: &str) -> String {
+    follow(url, &split(old).1, &split(new).1)
+}
+
+/// What the rules and the address for afterwards become when the link's target changes to `new`. `others` has them
+/// before that. They stay as they are if one of the link's targets lacks its campaign, because somebody has chosen that.
+pub fn change_of_other_targets(link: &LinkContent, others: &LinkContent, new: &TargetUrl) -> LinkChange {
+    let old = link.url.as_str();
+    if link.targets().any(|url| with_campaign(url.as_str(), old, old) != url.as_str()) {
+        return LinkChange::default();
+    }
+    // With the campaign, a target may become too long.
+    let follow =
+        |url: &TargetUrl| with_campaign(url.as_str(), old, new.as_str()).parse().unwrap_or_else(|_| url.clone());
+    let rules: Vec<_> =
+        others.options.rules.iter().map(|rule| Rule { url: follow(&rule.url), ..rule.clone() }).collect();
+    let expired_url = others.options.expired_url.as_ref().map(follow);
+    let mut change = LinkChange::default();
+    if rules != others.options.rules {
+        change.rules = Some(rules);
+    }
+    if expired_url != others.options.expired_url {
+        change.expired_url = Some(expired_url);
+    }
+    change
+}
+
 /// Updates a rule's target after the link's UTM values have changed from `old` to `new`. Values that the rule overrides
 /// are kept. The URL stays unchanged if it has another `utm_campaign`, or is an app's URL with its own syntax.
-pub(super) fn follow(url: &str, old: &[String; 5], new: &[String; 5]) -> String {
+fn follow(url: &str, old: &[String; 5], new: &[String; 5]) -> String {
     let (rest, own) = split(url);
     let is_own = |at: usize| !own[at].is_empty() && own[at] != old[at];
     let values: [&str; 5] = std::array::from_fn(|at| if is_own(at) { own[at].as_str() } else { new[at].as_str() });
