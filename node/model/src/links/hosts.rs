@@ -59,6 +59,22 @@ impl HostPattern {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    /// Texts that stand for all hosts of this pattern: a set has all the hosts if it contains these. Only a `*` in the
+    /// set's own patterns matches a `*` here, and so matches whatever that stands for.
+    pub fn stand_ins(&self) -> Vec<String> {
+        match self.0.strip_prefix('.') {
+            Some(domain) => vec![domain.to_owned(), format!("*.{domain}")],
+            None => vec![self.0.clone()],
+        }
+    }
+
+    /// Whether this pattern matches every host that `other` matches.
+    pub fn covers(&self, other: &Self) -> bool {
+        let mut own = HostSet::default();
+        own.insert(self.clone());
+        other.stand_ins().iter().all(|host| own.contains(host))
+    }
 }
 
 impl FromStr for HostPattern {

@@ -8,18 +8,24 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
+use indexmap::{IndexMap, IndexSet};
 use serde::Deserialize;
-use stint_api::format::{day, sentence, time, without_scheme};
+use stint_api::format::{sentence, without_scheme};
 use stint_api::http::error::Problem;
+use stint_api::http::extract::Query;
 use stint_api::http::html::form::CheckedForm;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
+use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::access::ports::audit_store::AuditEntry;
 use stint_model::links::hosts::HostPattern;
 use stint_model::links::link::{Link, LinkContent};
 use stint_model::links::ports::abuse_store::{DomainEntry, Report};
+use stint_model::links::target_url::TargetUrl;
 use stint_model::values::timestamp::UnixMs;
+use stint_service::links::reports::Seen;
+use url::form_urlencoded::Serializer;
 
 use super::parts::inactive::inactive_reason;
 
@@ -37,22 +43,43 @@ pub(crate) fn routes() -> Router<Arc<Api>> {
 struct AbusePage {
     layout: Layout,
     reports: Vec<ReportRow>,
-    domains: Vec<DomainEntry>,
+    /// The link whose reports were just dismissed. If it is still listed, it has newer ones.
+    dismissed: String,
+    zone: Zone,
+    domains: Vec<DomainRow>,
     /// The entries of the audit log, each with its formatted time.
     entries: Vec<(String, AuditEntry)>,
     /// A pattern that was refused, and why.
     refused: Option<(String, String)>,
 }
 
+/// The question before a reported link's domain is blocked.
+#[derive(Template)]
+#[template(path = "abuse_block.html")]
+struct BlockPage {
+    layout: Layout,
+    host: String,
+}
+
+/// A link with its reports.
 struct ReportRow {
-    report: Report,
-    day: String,
+    /// One for each reason.
+    reports: Vec<Report>,
     /// The link's name in `/ui/links/{name}`.
     page: String,
     /// The short URL without its scheme.
     short: String,
     targets: Vec<String>,
+    /// The hosts of the targets.
+    hosts: IndexSet<String>,
     inactive_reason: Option<&'static str>,
+    can_be_disabled: bool,
+}
+
+struct DomainRow {
+    entry: DomainEntry,
+    /// For a block without effect: the entry that allows its hosts.
+    allowed_by: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -61,19 +88,33 @@ struct ActionForm {
     action: Action,
     /// The code of a link, or the pattern of a domain.
     subject: String,
+    /// The reports that the page has shown, each as `REASON COUNT UNIX_MS`.
+    #[serde(default)]
+    seen: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PageQuery {
+    dismissed: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Action {
     Dismiss,
+    Ask,
     Block,
     Allow,
     Remove,
 }
 
-async fn show(State(api): State<Arc<Api>>, session: Session) -> Result<Response, Problem> {
-    Ok(page(StatusCode::OK, &AbusePage::load(&api, &session).await?))
+async fn show(
+    State(api): State<Arc<Api>>,
+    session: Session,
+    Query(PageQuery { dismissed }): Query<PageQuery>,
+) -> Result<Response, Problem> {
+    Ok(page(StatusCode::OK, &AbusePage { dismissed, ..AbusePage::load(&api, &session).await? }))
 }
 
 async fn act(
@@ -82,7 +123,16 @@ async fn act(
 ) -> Result<Response, Problem> {
     let admin = &session.permit()?;
     match (form.action, form.subject.trim().parse::<HostPattern>()) {
-        (Action::Dismiss, _) => api.reports.dismiss(admin, &form.subject).await?,
+        (Action::Dismiss, _) => {
+            let seen = form.seen.iter().take(SHOWN).filter_map(|text| read_seen(text)).collect();
+            api.reports.dismiss_seen(admin, &form.subject, seen).await?;
+            let query = Serializer::new(String::new()).append_pair("dismissed", &form.subject).finish();
+            return Ok(Redirect::to(&format!("{}/ui/abuse?{query}", api.settings.base_path())).into_response());
+        }
+        (Action::Ask, Ok(pattern)) => {
+            let layout = Layout::new(&api, Some(&session), Section::Abuse);
+            return Ok(page(StatusCode::OK, &BlockPage { layout, host: pattern.as_str().to_owned() }));
+        }
         (Action::Remove, Ok(pattern)) => api.domains.remove(admin, &pattern).await.map(drop)?,
         (action, Ok(pattern)) => {
             api.domains.put(admin, &DomainEntry { pattern, is_allowed: action == Action::Allow }).await?;
@@ -96,30 +146,59 @@ async fn act(
     Ok(Redirect::to(&format!("{}/ui/abuse", api.settings.base_path())).into_response())
 }
 
+fn read_seen(text: &str) -> Option<Seen> {
+    let mut words = text.split(' ');
+    Some(Seen {
+        reason: words.next()?.to_owned(),
+        count: words.next()?.parse().ok()?,
+        reported_at: UnixMs::new(words.next()?.parse().ok()?).ok()?,
+    })
+}
+
 impl AbusePage {
     async fn load(api: &Api, session: &Session) -> Result<Self, Problem> {
         let admin = &session.permit()?;
-        let (reports, entries) = (api.reports.list(admin, SHOWN).await?, api.audit.list(admin, i64::MAX, SHOWN).await?);
+        let mut reports = IndexMap::new();
+        for (report, link) in api.reports.list(admin, SHOWN).await? {
+            reports.entry(link.key).or_insert_with(|| ReportRow::new(api, &link)).reports.push(report);
+        }
+        let domains = api.domains.list(admin).await?;
+        let entries = api.audit.list(admin, i64::MAX, SHOWN).await?;
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::Abuse),
-            reports: reports.into_iter().map(|(report, link)| ReportRow::new(api, report, &link)).collect(),
-            domains: api.domains.list(admin).await?,
-            entries: entries.into_iter().map(|entry| (time(entry.event.at), entry)).collect(),
+            reports: reports.into_values().collect(),
+            dismissed: String::new(),
+            zone: session.zone.clone(),
+            domains: domains.iter().map(|entry| DomainRow::new(api, entry, &domains)).collect(),
+            entries: entries.into_iter().map(|entry| (session.zone.time(entry.event.at), entry)).collect(),
             refused: None,
         })
     }
 }
 
 impl ReportRow {
-    fn new(api: &Api, report: Report, link: &Link) -> Self {
+    fn new(api: &Api, link: &Link) -> Self {
         let targets = link.content.iter().flat_map(LinkContent::targets);
+        let hosts = link.content.iter().flat_map(LinkContent::targets).flat_map(TargetUrl::hosts);
         Self {
-            day: day(report.reported_at),
-            report,
+            reports: Vec::new(),
             page: api.path_name(link),
             short: without_scheme(&api.short_url(link.domain(), &api.code(link))).to_owned(),
             targets: targets.map(|url| url.as_str().chars().take(URL_CHARACTERS).collect()).collect(),
+            hosts: hosts.filter(|host| host.parse::<HostPattern>().is_ok()).map(String::from).collect(),
             inactive_reason: inactive_reason(api, link, UnixMs::from_clock(api.clock.unix_ms())),
+            can_be_disabled: link.content.as_ref().is_some_and(|content| content.disabled.is_none()),
         }
+    }
+}
+
+impl DomainRow {
+    fn new(api: &Api, entry: &DomainEntry, all: &[DomainEntry]) -> Self {
+        let mut allowed_by = None;
+        if !entry.is_allowed && api.domains.is_allowed(&entry.pattern) {
+            let allowing = all.iter().find(|other| other.is_allowed && other.pattern.covers(&entry.pattern));
+            allowed_by = Some(allowing.map_or("a file of allowed domains", |other| other.pattern.as_str()).to_owned());
+        }
+        Self { entry: entry.clone(), allowed_by }
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 
+use stint_idgen::Key;
 use stint_model::access::permit::{Administer, Permit};
 use stint_model::links::alias::Alias;
 use stint_model::links::link::Link;
@@ -22,6 +23,14 @@ use crate::access::audit::AuditLog;
 
 /// How many links of reports are read at a time.
 const READ_TOGETHER: usize = 50;
+
+/// A link's reports for one reason, as a page has shown them.
+#[derive(Debug)]
+pub struct Seen {
+    pub reason: String,
+    pub count: i64,
+    pub reported_at: UnixMs,
+}
 
 /// Collects, lists and dismisses reports.
 #[derive(Debug)]
@@ -53,7 +62,8 @@ impl ManageReports {
         };
         link.content.as_ref().ok_or(LinkError::Deleted)?;
         let reported_at = UnixMs::from_clock(self.resolve.clock.unix_ms());
-        let report = Report { link: link.key, reason: reason.to_owned(), comment, count: 1, reported_at };
+        let comments = comment.into_iter().collect();
+        let report = Report { link: link.key, reason: reason.to_owned(), comments, count: 1, reported_at };
         let _guard = self.one_at_a_time.lock().await;
         Ok(self.store.add_report(&report).await?)
     }
@@ -77,9 +87,28 @@ impl ManageReports {
 
     /// Removes all reports of the link with this name. The link may have been deleted.
     pub async fn dismiss(&self, by: &Permit<Administer>, name: &str) -> Result<(), LinkError> {
+        let (key, name) = self.find(name).await?;
+        Ok(self.audit.record(by, "report.dismiss", name, self.store.remove_reports(key)).await?)
+    }
+
+    /// Removes only the reports that the admin has seen. If another one has arrived for the same reason, all for that
+    /// reason stay, because they are stored as one.
+    pub async fn dismiss_seen(&self, by: &Permit<Administer>, name: &str, seen: Vec<Seen>) -> Result<(), LinkError> {
+        let (link, name) = self.find(name).await?;
+        let removing = async {
+            for Seen { reason, count, reported_at } in seen {
+                let report = Report { link, reason, comments: Vec::new(), count, reported_at };
+                self.store.remove_unchanged_report(&report).await?;
+            }
+            Ok::<(), StoreError>(())
+        };
+        Ok(self.audit.record(by, "report.dismiss", name, removing).await?)
+    }
+
+    /// A link's key, and its name for the audit log.
+    async fn find(&self, name: &str) -> Result<(Key, String), LinkError> {
         let (link, _) = self.resolve.find(name).await?.ok_or(LinkError::Missing)?;
         let code = self.resolve.codec.code(link.key);
-        let shown = link.alias.as_ref().map_or(code.as_str(), Alias::as_str).to_owned();
-        Ok(self.audit.record(by, "report.dismiss", shown, self.store.remove_reports(link.key)).await?)
+        Ok((link.key, link.alias.as_ref().map_or(code.as_str(), Alias::as_str).to_owned()))
     }
 }

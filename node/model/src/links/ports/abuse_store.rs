@@ -23,8 +23,8 @@ pub struct Report {
     pub link: Key,
     /// The reason, such as `phishing`.
     pub reason: String,
-    /// The first comment that a visitor wrote.
-    pub comment: Option<Title>,
+    /// The first five different comments that visitors wrote.
+    pub comments: Vec<Title>,
     /// How many reports there are.
     pub count: i64,
     /// The time of the latest report.
@@ -46,11 +46,14 @@ pub trait AbuseStore: Send + Sync + std::fmt::Debug + 'static {
     /// Removes a domain. Returns whether it existed.
     async fn remove_domain(&self, pattern: &HostPattern) -> Result<bool, StoreError>;
 
-    /// Adds a report to the others with the same link and reason.
+    /// Adds a report, with at most one comment, to the others with the same link and reason.
     async fn add_report(&self, report: &Report) -> Result<(), StoreError>;
 
     /// The latest reports, newest first.
     async fn list_reports(&self, limit: usize) -> Result<Vec<Report>, StoreError>;
+
+    /// Removes the reports for one link and reason, unless their number or time has changed. Returns whether it did.
+    async fn remove_unchanged_report(&self, report: &Report) -> Result<bool, StoreError>;
 
     /// Removes all reports of a link.
     async fn remove_reports(&self, link: Key) -> Result<(), StoreError>;

@@ -40,6 +40,12 @@ impl ManageDomains {
         Ok(self.store.list_domains().await?.0)
     }
 
+    /// Whether all hosts of a pattern are allowed, in the database or by a file. Blocking it then has no effect.
+    pub fn is_allowed(&self, pattern: &HostPattern) -> bool {
+        let lists = self.targets.lists.0.load();
+        pattern.stand_ins().iter().all(|host| lists.allows(host))
+    }
+
     /// Blocks or allows a domain. This node follows at once, and the others within a second.
     pub async fn put(&self, by: &Permit<Administer>, entry: &DomainEntry) -> Result<(), StoreError> {
         let action = if entry.is_allowed { "domain.allow" } else { "domain.block" };

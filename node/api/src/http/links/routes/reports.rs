@@ -34,7 +34,7 @@ pub(crate) struct ReportResponse {
     link: LinkResponse,
     #[schema(value_type = ReportReason)]
     reason: String,
-    /// The first comment.
+    /// The first five different comments, one on each line.
     comment: Option<String>,
     /// How often the link was reported for this reason.
     count: i64,
@@ -118,7 +118,7 @@ pub(crate) async fn list_reports(
     let reports = reports.into_iter().map(|(report, link)| ReportResponse {
         link: LinkResponse::new(&api, &link),
         reason: report.reason,
-        comment: report.comment.map(|comment| comment.to_string()),
+        comment: report.comments.iter().map(ToString::to_string).reduce(|all, next| format!("{all}\n{next}")),
         count: report.count,
         reported_at: report.reported_at.to_string(),
     });
