@@ -217,6 +217,7 @@ pub(super) fn http_settings(config: &Config, role: Role, ports: &Ports) -> anyho
         anonymous_create: config.auth.anonymous_create.is_allowed(),
         admin_key_file: None,
         lists_anonymous: role == Role::Dev,
+        quarter_hour_days: config.clicks.keep_quarter_hour_days,
         country_header: config.clicks.country_header.clone(),
         sso_label: config.sso.issuer.is_some().then(|| config.sso.label.to_string()),
         max_body_size: config.http.max_body_size.as_usize(),

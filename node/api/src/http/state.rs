@@ -202,6 +202,8 @@ pub struct HttpSettings {
     pub admin_key_file: Option<String>,
     /// Whether the pages list links that were created without an API key together with the team `admin`'s links.
     pub lists_anonymous: bool,
+    /// The setting `clicks.keep_quarter_hour_days`.
+    pub quarter_hour_days: u16,
     /// The header in which a trusted proxy names the visitor's country.
     pub country_header: Option<HeaderName>,
     /// The name of the provider of single sign-on, if there is one.

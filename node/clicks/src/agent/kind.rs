@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use aho_corasick::AhoCorasick;
 
 /// Case-insensitive substrings of the `User-Agent` of bots. Most bots have "bot" in their name.
-const BOTS: [&str; 36] = [
+const BOTS: [&str; 37] = [
     "bot",
     "crawl",
     "spider",
@@ -19,6 +19,7 @@ const BOTS: [&str; 36] = [
     // Signal also sends this name.
     "whatsapp",
     "slack-imgproxy",
+    "rocket.chat",
     "google-pagerenderer",
     "embedly",
     "iframely",

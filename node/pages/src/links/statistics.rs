@@ -17,7 +17,7 @@ use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::links::ports::click_store::Depth;
 use stint_model::links::statistics::figures::Counts;
-use stint_model::links::statistics::values::{Kind, Values};
+use stint_model::links::statistics::values::{Kind, Values, is_shortened, marked};
 use stint_model::values::timestamp::UnixMs;
 use stint_service::links::stats::{MAX_EXACT, Report, ReportRequest, Selection};
 
@@ -57,6 +57,8 @@ pub(crate) struct Statistics {
     pub(super) is_new: bool,
     /// A warning for a tag with too many links: only the clicks that a link got while it had the tag are counted.
     pub(super) tag_note: Option<String>,
+    /// Says before which date the days are those of UTC.
+    pub(super) utc_note: Option<String>,
     pub(super) panels: Vec<Panel>,
 }
 
@@ -72,13 +74,18 @@ impl Statistics {
     pub(super) async fn load_or_save(
         api: &Api,
         of: Selection,
-        query: StatisticsQuery,
+        mut query: StatisticsQuery,
         zone: &Zone,
         audience: Audience,
     ) -> Result<Result<Self, Response>, Problem> {
         let of = of.in_campaign(query.campaign()).ignoring_case();
         let first_day = if query.wants_all() { api.stats.first_day(&of).await? } else { None };
         let period = query.period(api, zone, first_day)?;
+        let first_timed_day =
+            api.stats.first_timed_day(period.earliest_utc_day(), api.settings.quarter_hour_days).await;
+        query.lacks_hours = first_timed_day.is_some_and(|limit| period.first_utc_day() < limit);
+        let period = query.period(api, zone, first_day)?;
+        let utc_note = first_timed_day.and_then(|limit| period.note_on_utc(limit));
         let request = ReportRequest {
             period: period.calendar.clone(),
             depth: Depth::Overview,
@@ -95,12 +102,17 @@ impl Statistics {
             let request = ReportRequest { depth: Depth::Full, top_links: MAX_EXACT, ..request };
             let report = api.stats.report(&of, &request).await?;
             let mut table = table::table(api, &period, &report, &query, audience);
-            for note in tag_note(&of).into_iter().chain(notes(&of, &report)) {
+            for note in utc_note.into_iter().chain(tag_note(&of)).chain(notes(&of, &report, &query)) {
                 table.add_note(&note);
             }
             return Ok(Err(table.into_response()));
         }
-        Ok(Ok(Self::load(api, &of, &request, query, period, audience).await?))
+        Ok(Ok(Self { utc_note, ..Self::load(api, &of, &request, query, period, audience).await? }))
+    }
+
+    /// The name of the selected campaign.
+    pub(super) fn campaign(&self) -> String {
+        self.query.campaign().map_or_default(marked)
     }
 
     async fn load(
@@ -113,7 +125,7 @@ impl Statistics {
     ) -> Result<Self, Problem> {
         let Period { calendar, interval, .. } = &period;
         let report = api.stats.report(of, request).await?;
-        let notes = notes(of, &report);
+        let notes = notes(of, &report, &query);
         let Report { period: figures, before: earlier, top } = report;
         let whole = ReportRequest::new(calendar.whole(), Depth::Overview);
         let missing = match of.with_missing_codes() {
@@ -140,6 +152,7 @@ impl Statistics {
             is_campaign_cut: cuts.now,
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
             tag_note: tag_note(of),
+            utc_note: None,
             panels: panels::all(&figures, &missing, &query),
             query,
             period,
@@ -158,7 +171,7 @@ fn tag_note(of: &Selection) -> Option<String> {
 }
 
 /// Notes that say which figures of a report are approximate, or seem to disagree.
-fn notes(of: &Selection, report: &Report) -> Vec<String> {
+fn notes(of: &Selection, report: &Report, query: &StatisticsQuery) -> Vec<String> {
     let most = number(MAX_EXACT as u64);
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
@@ -172,5 +185,11 @@ fn notes(of: &Selection, report: &Report) -> Vec<String> {
          along, but they stay in that team’s total. In the period “All”, such clicks can be older than the dates shown."
             .to_owned()
     });
-    report.top.is_partial.then_some(of_top).into_iter().chain(of_hand_over).collect()
+    let campaigns = report.period.values.ranking(Kind::UtmCampaign, usize::MAX).top;
+    let has_long_name = campaigns.iter().map(|(name, _)| name.as_str()).chain(query.campaign()).any(is_shortened);
+    let of_names = has_long_name.then(|| {
+        "Of a name that ends with “…”, only the beginning is kept. All campaigns that begin like this count together."
+            .to_owned()
+    });
+    report.top.is_partial.then_some(of_top).into_iter().chain(of_hand_over).chain(of_names).collect()
 }

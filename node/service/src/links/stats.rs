@@ -14,6 +14,7 @@ mod top_tags;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::try_join;
 use jiff::Timestamp;
@@ -33,6 +34,7 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::store_error::StoreError;
 use stint_model::values::label::Tag;
 use stint_model::values::timestamp::UnixMs;
+use tokio::time::timeout;
 
 pub use self::selection::Selection;
 use self::selection::Source;
@@ -41,6 +43,7 @@ pub use self::top::{MAX_EXACT, Ranked, Top};
 use super::lists::ListLinks;
 use super::long_reads::{LongReads, ReadError};
 
+const RETENTION_READ_WITHIN: Duration = Duration::from_millis(500);
 /// How many live click totals are cached. A node has fewer event streams than this.
 const MAX_LIVE: usize = 2000;
 
@@ -125,6 +128,22 @@ impl LinkStats {
         };
         let before = request.before.as_ref().map(|before| Figures::new(before, &earlier));
         Ok(Report { period: Figures::new(period, &clicks), before, top })
+    }
+
+    /// The first UTC day whose clicks still have their times, if a period that begins on `first` has earlier clicks.
+    /// `quarter_hour_days` is this node's setting, but the database may have kept more.
+    pub async fn first_timed_day(&self, first: Day, quarter_hour_days: u16) -> Option<Day> {
+        let by_setting = Day::of(UnixMs::from_clock(self.clock.unix_ms())).back(quarter_hour_days);
+        if first >= by_setting {
+            return None;
+        }
+        // Only the primary can tell, and statistics also work without it.
+        let Ok(Ok([days, quarters])) = timeout(RETENTION_READ_WITHIN, self.store.retention()).await else {
+            return Some(by_setting);
+        };
+        let limit = quarters.oldest.map_or(by_setting, |oldest| oldest.min(by_setting));
+        let has_earlier_clicks = days.oldest.is_some_and(|oldest| oldest < limit);
+        (has_earlier_clicks && first < limit).then_some(limit)
     }
 
     async fn history(&self, of: &Selection, calendar: &Calendar, depth: Depth) -> Result<History, ReadError> {

@@ -15,7 +15,7 @@ pub(crate) use self::sum::Sum;
 use crate::values::label::caseless;
 
 /// The longest value, in bytes.
-const MAX_LENGTH: usize = 64;
+pub const MAX_LENGTH: usize = 64;
 /// About how many bytes the values of one period may take in the database, which rewrites them for new clicks.
 /// Campaigns have a separate budget: see `limits`.
 pub(crate) const MAX_STORED: usize = 4 << 10;
@@ -361,6 +361,18 @@ fn is_same(text: &str, other: &str) -> bool {
     } else {
         caseless(text) == caseless(other)
     }
+}
+
+/// Whether a value may be only the beginning of what was counted, or is too long to be stored whole. Cutting doesn't
+/// split a character, so a cut value ends less than one character before the limit.
+pub fn is_shortened(value: &str) -> bool {
+    let widest = value.chars().map(char::len_utf8).max().unwrap_or(0);
+    value.len() + widest > MAX_LENGTH
+}
+
+/// A value as the statistics know it, with `…` if that may be only its beginning.
+pub fn marked(value: &str) -> String {
+    if is_shortened(value) { format!("{}…", cut(value)) } else { value.to_owned() }
 }
 
 fn cut(text: &str) -> &str {

@@ -1,8 +1,12 @@
 //! The query parameters of statistics pages: the period, the chart's interval, and the filter for links.
 
+use std::cmp::Ordering;
+
 use jiff::Span;
 use jiff::civil::Date;
+use jiff::tz::TimeZone;
 use serde::Deserialize;
+use stint_api::format::day;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
@@ -21,9 +25,10 @@ const PERIODS: [(&str, &str, u16); 5] = [
     (ALL, "All", MAX_DAYS),
 ];
 const DEFAULT: (&str, &str, u16) = PERIODS[2];
-/// The chart's intervals. Each has a label, the shortest and longest period for which it is offered, and the longest
-/// period for which it is the default, in days.
-const BARS: [(Interval, &str, [i32; 2], i32); 4] = [
+/// An interval of the chart, its label, the shortest and longest period for which it is offered, and the longest period
+/// for which it is the default, in days.
+type Bars = (Interval, &'static str, [i32; 2], i32);
+const BARS: [Bars; 4] = [
     (Interval::Hour, "Hours", [1, MAX_DAYS_BY_HOUR as i32], 2),
     (Interval::Day, "Days", [1, 400], 92),
     (Interval::Week, "Weeks", [7, MAX_DAYS as i32], 400),
@@ -56,6 +61,9 @@ pub(crate) struct StatisticsQuery {
     pub(crate) domain: String,
     /// `all` shows the links of all owners to an admin.
     pub(crate) owner: String,
+    /// Whether the period has days whose clicks have lost their times.
+    #[serde(skip)]
+    pub(super) lacks_hours: bool,
 }
 
 /// The days that are shown.
@@ -108,14 +116,21 @@ impl StatisticsQuery {
         let dates = self.has_dates().then(|| self.dates(today));
         let (first, last) = dates.and_then(Result::ok).unwrap_or(preset);
         let days = (last - first).get_days() + 1;
-        let chosen =
-            BARS.into_iter().find(|(it, _, [least, most], _)| it.name() == self.by && (*least..=*most).contains(&days));
-        let interval =
-            chosen.or_else(|| BARS.into_iter().find(|bars| days <= bars.3)).map_or(Interval::Month, |bars| bars.0);
+        let chosen = self.offered_bars(days).find(|(interval, ..)| interval.name() == self.by);
+        let usual = self.offered_bars(days).find(|(.., most_days)| days <= *most_days);
+        let interval = chosen.or(usual).map_or(Interval::Month, |(interval, ..)| interval);
         let calendar = Calendar::between(&zone.0, first, last, interval)
             .ok_or_else(|| Problem::new(ProblemKind::InvalidQuery, "use days between the years 1970 and 9999"))?;
         let before = if self.wants_all() { None } else { calendar.before(UnixMs::from_clock(api.clock.unix_ms())) };
         Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err).or(zone_error) })
+    }
+
+    /// The chart intervals (hours, days, …) that are offered for a period of this length.
+    fn offered_bars(&self, days: i32) -> impl Iterator<Item = Bars> {
+        let lacks_hours = self.lacks_hours;
+        BARS.into_iter()
+            .filter(move |(_, _, [least, most], _)| (*least..=*most).contains(&days))
+            .filter(move |(interval, ..)| !lacks_hours || *interval != Interval::Hour)
     }
 
     /// All days that can be asked for, as one period.
@@ -138,8 +153,21 @@ impl StatisticsQuery {
 
     /// The non-empty query parameters for the period and the filter, except for `names`.
     pub(crate) fn without(&self, names: &[&str]) -> Vec<(&'static str, &str)> {
-        let Self { period, from, until, by, tz, all: _, newer_shares: _, format: _, campaign, tag, domain, owner } =
-            self;
+        let Self {
+            period,
+            from,
+            until,
+            by,
+            tz,
+            all: _,
+            newer_shares: _,
+            format: _,
+            campaign,
+            tag,
+            domain,
+            owner,
+            lacks_hours: _,
+        } = self;
         let of_time = [("period", period), ("from", from), ("until", until), ("by", by), ("tz", tz)];
         let of_links = [("campaign", campaign), ("tag", tag), ("domain", domain), ("owner", owner)];
         let all = of_time.into_iter().chain(of_links).map(|(name, value)| (name, value.as_str()));
@@ -163,7 +191,7 @@ impl StatisticsQuery {
         PERIODS.map(view).into()
     }
 
-    /// The chart intervals (hours, days, …) that are offered for a period of this length.
+    /// The hyperlinks to the chart's intervals.
     pub(super) fn bars(&self, period: &Period) -> Vec<View> {
         let days = (period.calendar.last_date() - period.calendar.first_date()).get_days() + 1;
         let view = |(interval, title, ..): (Interval, _, _, _)| View {
@@ -171,11 +199,39 @@ impl StatisticsQuery {
             address: self.with(&[("by", interval.name())]) + "#over-time",
             is_current: interval == period.interval,
         };
-        BARS.into_iter().filter(|(_, _, [least, most], _)| (*least..=*most).contains(&days)).map(view).collect()
+        self.offered_bars(days).map(view).collect()
     }
 }
 
 impl Period {
+    /// The UTC day on which the period begins.
+    pub(super) fn first_utc_day(&self) -> Day {
+        first_utc_day(&self.calendar)
+    }
+
+    /// The same, with the previous period.
+    pub(super) fn earliest_utc_day(&self) -> Day {
+        first_utc_day(self.before.as_ref().unwrap_or(&self.calendar))
+    }
+
+    /// Says that the days before `limit` are those of UTC. `None` if that makes no difference in this time zone.
+    ///
+    /// East of Greenwich, the local day `limit` begins before UTC's, and those hours count for the day before. In the
+    /// west, the day before `limit` has a whole UTC day, and the first hours of the next one.
+    pub(super) fn note_on_utc(&self, limit: Day) -> Option<String> {
+        let local = self.zone.at(limit.midnight());
+        let length = match local.cmp(&Zone(TimeZone::UTC).at(limit.midnight())) {
+            Ordering::Equal => return None,
+            Ordering::Greater => "shorter",
+            Ordering::Less => "longer",
+        };
+        let (limit, uneven) = (day(limit.midnight()), local.strftime("%-d %B"));
+        Some(format!(
+            "Before {limit}, days begin at midnight in UTC, because the times of older clicks aren’t kept. So {uneven} is \
+             {length} than other days."
+        ))
+    }
+
     /// The period as text, such as `20 to 26 December 2026`.
     pub(crate) fn words(&self) -> String {
         in_words(&self.calendar)
@@ -187,6 +243,10 @@ impl Period {
         let until = before.ends_early().then(|| before.end().strftime(" until %H:%M").to_string());
         Some(in_words(before) + &until.unwrap_or_default())
     }
+}
+
+fn first_utc_day(calendar: &Calendar) -> Day {
+    calendar.window().start.day()
 }
 
 fn in_words(days: &Calendar) -> String {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use indexmap::IndexMap;
 use stint_api::format::number;
 use stint_model::links::statistics::figures::Figures;
-use stint_model::links::statistics::values::{Kind, Ranking, Values};
+use stint_model::links::statistics::values::{Kind, Ranking, Values, marked};
 use stint_model::values::label::caseless;
 
 use super::StatisticsQuery;
@@ -105,7 +105,7 @@ pub(super) fn figure(clicks: u64, is_cut: bool) -> String {
     number(clicks) + if is_cut { "+" } else { "" }
 }
 
-fn is_utm(kind: Kind) -> bool {
+pub(super) fn is_utm(kind: Kind) -> bool {
     kind.name().starts_with("utm_")
 }
 
@@ -156,6 +156,9 @@ impl Panel {
 
 /// A value's display name, such as "Germany" for the country `DE`.
 fn shown_name(kind: Kind, value: &str) -> String {
+    if is_utm(kind) {
+        return marked(value);
+    }
     match kind {
         Kind::Referrer if value.is_empty() => "No site: apps, mail, QR codes",
         Kind::Referrer => source(value),

@@ -3,11 +3,11 @@
 use stint_api::http::links::wire::stats_table::Table;
 use stint_api::http::state::Api;
 use stint_model::links::link::Link;
-use stint_model::links::statistics::values::Kind;
+use stint_model::links::statistics::values::{Kind, marked};
 use stint_service::links::stats::{Ranked, Report};
 
 use super::choices::Period;
-use super::panels::{grouped, rest, tracked};
+use super::panels::{grouped, is_utm, rest, tracked};
 use super::sources::source;
 use super::{Audience, StatisticsQuery};
 
@@ -15,7 +15,8 @@ use super::{Audience, StatisticsQuery};
 /// in `_before` have the figures of the earlier period.
 pub(super) fn table(api: &Api, period: &Period, report: &Report, query: &StatisticsQuery, audience: Audience) -> Table {
     let Report { period: figures, before, top } = report;
-    let mut table = Table::new(&period.calendar, period.interval, figures);
+    let mut table = if query.campaign().is_some() { Table::of_people() } else { Table::default() };
+    table.add_intervals(&period.calendar, period.interval, figures);
     let url = |link: &Link| api.short_url(link.domain(), &api.code(link));
     let tags = if audience == Audience::Team { &top.tags[..] } else { &[] };
     for Ranked { item: link, clicks, .. } in &top.links {
@@ -28,7 +29,12 @@ pub(super) fn table(api: &Api, period: &Period, report: &Report, query: &Statist
     for kind in Kind::ALL {
         let ranking = grouped(&figures.values, kind);
         for (value, clicks) in &ranking.top {
-            table.add_value(kind.name(), Some(if kind == Kind::Referrer { source(value) } else { value }), *clicks);
+            let name = match kind {
+                Kind::Referrer => source(value).to_owned(),
+                _ if is_utm(kind) => marked(value),
+                _ => value.clone(),
+            };
+            table.add_value(kind.name(), Some(&name), *clicks);
         }
         if ranking.others > 0 {
             table.add_value(kind.name(), None, ranking.others);
@@ -49,7 +55,11 @@ pub(super) fn table(api: &Api, period: &Period, report: &Report, query: &Statist
             table.add_value("tag_before", Some(tag), *before);
         }
         for (name, _) in grouped(&figures.values, Kind::UtmCampaign).top {
-            table.add_value("utm_campaign_before", Some(&name), before.values.clicks_with(Kind::UtmCampaign, &name));
+            table.add_value(
+                "utm_campaign_before",
+                Some(&marked(&name)),
+                before.values.clicks_with(Kind::UtmCampaign, &name),
+            );
         }
     }
     table.note_cuts(figures, Kind::ALL);

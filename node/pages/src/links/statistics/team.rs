@@ -24,6 +24,7 @@ use super::sharing::{Shares, Sharing};
 use super::{Audience, Statistics, StatisticsQuery, sharing};
 use crate::links::parts::domain_choice;
 use crate::links::parts::domain_choice::Choice;
+use crate::links::parts::file_name::name_table;
 use crate::own_links;
 
 pub(crate) fn routes() -> Router<Arc<Api>> {
@@ -57,9 +58,10 @@ async fn show(
         query.domain.clear();
     }
     let selection = select(&api, &session.permit()?, &query).await?;
+    let team = if query.owner == "all" { "all teams" } else { session.identity.team_name.as_str() };
     let statistics = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Team).await? {
         Ok(statistics) => statistics,
-        Err(file) => return Ok(file),
+        Err(file) => return Ok(name_table(file, "statistics", team)),
     };
     let StatisticsQuery { tag, domain, owner, campaign, .. } = &statistics.query;
     let sharing = if owner.is_empty() && !tag.is_empty() {

@@ -4,7 +4,7 @@ use stint_api::format::{number, without_scheme};
 use stint_api::http::state::Api;
 use stint_model::links::link::Link;
 use stint_model::links::statistics::figures::Figures;
-use stint_model::links::statistics::values::Kind;
+use stint_model::links::statistics::values::{Kind, marked};
 use stint_model::values::timestamp::UnixMs;
 use stint_service::links::stats::{Ranked, Top};
 
@@ -104,7 +104,7 @@ pub(super) fn lists(
     let before = |name: &str| earlier.map_or(0, |earlier| earlier.values.clicks_with(Kind::UtmCampaign, name));
     let campaigns = grouped(&figures.values, Kind::UtmCampaign).top.into_iter();
     let campaigns: Vec<_> = campaigns.map(|(item, clicks)| Ranked { before: before(&item), item, clicks }).collect();
-    let campaign = |name: &String| (name.clone(), None, Some(query.with(&[("campaign", name)])));
+    let campaign = |name: &String| (marked(name), None, Some(query.with(&[("campaign", name)])));
     let tag = |name: &String| (name.clone(), None, Some(query.with(&[("tag", name), ("domain", "")])));
     let link = |link: &Link| link_label(api, query, audience, link);
     let tags = if audience == Audience::Team && query.tag.is_empty() { &top.tags[..] } else { &[] };

@@ -121,7 +121,9 @@ fn numbers(stats: &Value) -> [usize; 3] {
 
 fn rows(table: &Response, group: &str) -> Vec<[usize; 3]> {
     let lines = table.text().lines().filter(|line| line.starts_with(&format!("\"{group}\"")));
-    lines.map(|line| [2, 1, 0].map(|at| line.rsplit(',').nth(at).unwrap().trim_matches('"').parse().unwrap())).collect()
+    // A campaign's table leaves its bots and visitors empty.
+    let number = |cell: &str| if cell == "\"\"" { 0 } else { cell.trim_matches('"').parse().unwrap() };
+    lines.map(|line| [2, 1, 0].map(|at| number(line.rsplit(',').nth(at).unwrap()))).collect()
 }
 
 fn totals(page: &Response) -> Vec<usize> {

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use crate::support::fleet::on_both_databases;
+use crate::support::fleet::{Fleet, on_both_databases};
 use crate::support::people::between;
 use crate::support::statistics::wait_for_visits;
-use crate::support::{Browser, TestNode, away_from_midnight, in_parallel};
+use crate::support::{Browser, TestNode, assert_says, away_from_midnight, in_parallel};
 
 /// The row of a panel, as the page has it.
 fn row(name: &str, clicks: u32) -> impl Fn(&str) -> bool {
@@ -143,4 +143,82 @@ async fn a_table_has_the_rows_of_its_page_and_all_includes_bots() {
         between(&browser.open(&format!("/ui/links/sale?tz={zone}")).await, "id=\"since\">", '<').to_owned()
     };
     assert_ne!(since("Pacific/Kiritimati").await, since("Pacific/Pago_Pago").await);
+}
+
+#[tokio::test]
+async fn days_without_their_quarter_hours_are_said_to_be_those_of_utc_and_have_no_hours() {
+    away_from_midnight(0).await;
+    let fleet = Fleet::small(1).await;
+    let key = fleet.client(0).post("/api/v1/keys", &json!({ "name": "k", "scopes": ["admin"] })).await.json();
+    let browser = Browser::signed_in(&fleet.client(0), key["key"].as_str().unwrap()).await;
+    let ago = |days: i64| {
+        jiff::Timestamp::now().to_zoned_datetime(jiff::tz::TimeZone::UTC).date() - jiff::Span::new().days(days)
+    };
+    let old_day =
+        format!("INSERT INTO click_days (key, clicks, day) VALUES (7, 1, '{}'::date - '1970-01-01')", ago(150));
+    fleet.primary.execute_on("stint", &old_day);
+
+    let limit = format!("Before {}, days begin at midnight in UTC", ago(100).strftime("%-d %B %Y"));
+    for (zone, day, length) in [("Pacific/Auckland", ago(100), "shorter"), ("America/Lima", ago(101), "longer")] {
+        let uneven = format!("So {} is {length}", day.strftime("%-d %B"));
+        for format in ["", "csv"] {
+            let page = browser.open(&format!("/ui/statistics?period=year&tz={zone}&format={format}")).await;
+            assert_says(&page, &[&limit, &uneven]);
+        }
+    }
+    for query in ["period=year&tz=UTC", "period=30d&tz=Pacific/Auckland"] {
+        assert!(!browser.open(&format!("/ui/statistics?{query}")).await.text().contains(&limit), "{query}");
+    }
+    for (day, interval) in [(ago(150), "\"day\""), (ago(50), "\"hour\"")] {
+        let table = browser.open(&format!("/ui/statistics?from={day}&until={day}&by=hour&tz=UTC&format=csv")).await;
+        assert!(table.text().lines().nth(1).unwrap().starts_with(interval), "{table:?}");
+    }
+}
+
+#[tokio::test]
+async fn campaigns_that_count_together_are_marked_and_a_campaigns_table_claims_no_bots() {
+    let node = TestNode::start().await;
+    let (browser, shop) = Browser::of_shop(&node.client()).await;
+    let (latin, japanese) = ("x".repeat(64), "春".repeat(21));
+    for (number, campaign) in
+        [format!("{latin}-A"), format!("{latin}-B"), format!("{japanese}一"), "short".to_owned()].iter().enumerate()
+    {
+        let alias = format!("link-{number}");
+        shop.create(&json!({ "url": format!("https://example.com/?utm_campaign={campaign}"), "alias": alias })).await;
+        shop.location(&alias).await;
+    }
+    wait_for_visits(&shop, "/api/v1/stats", 4, 0).await;
+    let [latin_cut, japanese_cut] = [&latin, &japanese].map(|name| format!("{name}…"));
+    for format in ["", "csv"] {
+        let page = browser.open(&format!("/ui/statistics?format={format}")).await;
+        assert_says(&page, &[&latin_cut, &japanese_cut, "count together"]);
+        assert!(!page.text().contains("short…"));
+    }
+    let one = browser.open(&format!("/ui/statistics?campaign={latin}-A")).await;
+    assert_says(&one, &[&format!("<bdi>{latin_cut}</bdi>"), "count together"]);
+    let table = browser.open("/ui/statistics?campaign=short&format=csv").await;
+    let total = table.text().lines().find(|line| line.starts_with("\"total\"")).unwrap();
+    assert!(total.ends_with(r#""1","","""#), "{total}");
+
+    for (link, is_hidden) in [("link-0", false), ("link-3", true)] {
+        let form = browser.open(&format!("/ui/links/{link}/settings")).await;
+        assert_eq!(between(&form, "data-if-longer=", '>').ends_with(" hidden"), is_hidden);
+    }
+}
+
+#[tokio::test]
+async fn the_form_for_sharing_names_what_a_stranger_sees() {
+    let node = TestNode::start().await;
+    let (browser, shop) = Browser::of_shop(&node.client()).await;
+    shop.create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+    assert_says(&browser.open("/ui/links/sale").await, &["the sites that visitors came from", "terms and contents"]);
+}
+
+#[tokio::test]
+async fn the_preview_of_rocket_chat_uses_up_no_visit() {
+    let node = TestNode::start().await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "once", "max_visits": 1 })).await;
+    let agent = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/41.0.2227.0 Safari/537.36 Rocket.Chat/7.0";
+    node.visitor().get_with("/once", &[("user-agent", agent)]).await;
+    assert_eq!(node.client().get("/api/v1/links/once").await.json()["visits"], 0);
 }

@@ -20,24 +20,38 @@ const WRITABLE: &str = "memory can always be written";
 
 /// A CSV file with a row for each time interval, followed by a row for each referrer, country and so on.
 #[derive(Debug)]
-pub struct Table(Writer<Vec<u8>>);
+pub struct Table {
+    rows: Writer<Vec<u8>>,
+    /// Whether the numbers of bots and visitors are unknown, as they are for one campaign.
+    has_only_people: bool,
+}
+
+impl Default for Table {
+    fn default() -> Self {
+        let rows = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec());
+        Self { rows, has_only_people: false }
+    }
+}
 
 impl Table {
-    /// A table with the header and one row for each time interval.
-    pub fn new(calendar: &Calendar, interval: Interval, figures: &Figures) -> Self {
-        let mut table = Self(WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec()));
+    /// A table whose columns for bots and visitors stay empty.
+    pub fn of_people() -> Self {
+        Self { has_only_people: true, ..Self::default() }
+    }
+
+    /// Adds one row for each time interval.
+    pub fn add_intervals(&mut self, calendar: &Calendar, interval: Interval, figures: &Figures) {
         for (start, counts) in calendar.starts().iter().zip(&figures.intervals) {
             let start = if interval == Interval::Hour { rfc_3339(start) } else { start.date().to_string() };
-            table.add_counts(interval.name(), &start, counts);
+            self.add_counts(interval.name(), &start, counts);
         }
-        table
     }
 
     /// Adds a row with the numbers of an interval or a period.
     pub fn add_counts(&mut self, group: &str, when: &str, counts: &Counts) {
-        let counts = [counts.people, counts.bots, counts.visitors].map(|count| count.to_string());
-        let [people, bots, visitors] = counts.each_ref().map(String::as_str);
-        self.0.write_record([group, when, people, bots, visitors]).expect(WRITABLE);
+        let if_known = |count: u64| if self.has_only_people { String::new() } else { count.to_string() };
+        let row = [group, when, &counts.people.to_string(), &if_known(counts.bots), &if_known(counts.visitors)];
+        self.rows.write_record(row).expect(WRITABLE);
     }
 
     /// Adds a row, such as the clicks for the `value` `DE` in the `group` `country`. `None` is written as `(others)`.
@@ -47,7 +61,7 @@ impl Table {
             Some("") => "(none)".to_owned(),
             Some(value) => safe(value),
         };
-        self.0.write_record([group, &value, &people.to_string(), "", ""]).expect(WRITABLE);
+        self.rows.write_record([group, &value, &people.to_string(), "", ""]).expect(WRITABLE);
     }
 
     /// Adds a warning for each of `kinds` (referrer, country, …) whose list of values was truncated.
@@ -59,13 +73,13 @@ impl Table {
 
     /// Adds a sentence that says what the table lacks.
     pub fn add_note(&mut self, note: &str) {
-        self.0.write_record(["note", note, "", "", ""]).expect(WRITABLE);
+        self.rows.write_record(["note", note, "", "", ""]).expect(WRITABLE);
     }
 }
 
 impl IntoResponse for Table {
     fn into_response(self) -> Response {
-        (HEADERS, self.0.into_inner().expect(WRITABLE)).into_response()
+        (HEADERS, self.rows.into_inner().expect(WRITABLE)).into_response()
     }
 }
 

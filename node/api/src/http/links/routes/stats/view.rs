@@ -153,7 +153,8 @@ impl StatsView {
     /// Reads the statistics for a spreadsheet.
     pub(super) async fn table(&self, api: &Api, of: &Selection) -> Result<Table, Problem> {
         let Report { period: figures, top, .. } = self.report(api, of).await?;
-        let mut table = Table::new(&self.request.period, self.interval, &figures);
+        let mut table = Table::default();
+        table.add_intervals(&self.request.period, self.interval, &figures);
         for (group, rows) in self.groups(api, &figures, top) {
             for row in rows {
                 table.add_value(&group, row.short_url.as_deref().or(row.value.as_deref()), row.people);
