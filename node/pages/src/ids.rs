@@ -30,7 +30,7 @@ use stint_api::http::html::layout::{Layout, Section};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
 use stint_idgen::allocator::Shape;
-use stint_model::access::permit::{Administer, UseIds};
+use stint_model::access::permit::Administer;
 use stint_model::ids::ports::id_source::SNOWFLAKE;
 use stint_service::diagnosis::Contact;
 use stint_service::ids::namespaces::RemainingIds;
@@ -39,7 +39,7 @@ use self::create::{CreateForm, NewNamespace};
 use self::kinds::PatternRow;
 use self::listing::Search;
 use self::picker::Picker;
-use self::requests::{NewQuota, Wanted};
+use self::requests::{Lookup, NewMaximum, NewQuota, Wanted};
 use self::row::{Row, Stop};
 use self::visit::{Visit, unless_silent};
 
@@ -51,6 +51,7 @@ pub(super) fn routes() -> Router<Arc<IdApi>> {
         .route("/ui/ids/namespaces", get(show).post(create))
         .route("/ui/ids/namespaces/{name}", get(namespace::show).post(namespace::draw))
         .route("/ui/ids/quota", get(show).post(set_quota))
+        .route("/ui/ids/maximum", get(show).post(set_maximum))
         .route("/ui/ids/retirement", get(show).post(namespace::set_retired))
 }
 
@@ -72,6 +73,8 @@ struct IdsPage<'a> {
     has_patterns: bool,
     /// How many IDs were granted in the namespace whose quota is being edited.
     granted: Option<String>,
+    /// What stops that namespace before its quota does.
+    other_limit: Option<String>,
     create_forms: Vec<CreateForm>,
     /// The namespaces from which the user can get IDs.
     drawable: Picker<'a>,
@@ -91,11 +94,10 @@ struct ListForms {
     quota_refusal: Option<String>,
 }
 
-/// The query parameters: `id` and `namespace` look up an ID, and `quota` names the namespace whose quota to edit.
+/// The query parameters: `namespace` is where an ID is looked up, and `quota` names the namespace whose quota to edit.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct PageQuery {
-    id: String,
     namespace: String,
     quota: String,
 }
@@ -103,11 +105,13 @@ struct PageQuery {
 async fn show(
     State(api): State<Arc<IdApi>>,
     session: Session,
-    Query(PageQuery { id, namespace, quota }): Query<PageQuery>,
+    Query(PageQuery { namespace, quota }): Query<PageQuery>,
+    Query(lookup): Query<Lookup>,
     Query(search): Query<Search>,
 ) -> Result<Response, Problem> {
-    let visit = Visit::look_up(&api, &session.permit::<UseIds>()?, namespace, id).await?;
-    let new_quota = (!quota.is_empty()).then(|| NewQuota { namespace: quota, quota: String::new(), asked: None });
+    let visit = Visit::look_up(&api, &session, namespace, lookup).await?;
+    let new_quota =
+        (!quota.is_empty()).then(|| NewQuota { namespace: quota, quota: String::new(), asked: None, shown: None });
     ListForms { search, new_quota, ..ListForms::default() }.show(&api, &session, &visit).await
 }
 
@@ -144,6 +148,14 @@ async fn set_quota(
     ListForms { new_quota: Some(form), quota_refusal, ..ListForms::default() }.show(&api, &session, &visit).await
 }
 
+async fn set_maximum(
+    State(api): State<Arc<IdApi>>,
+    CheckedForm { session, form }: CheckedForm<NewMaximum>,
+) -> Result<Response, Problem> {
+    form.set(&api, &session.permit()?).await?;
+    Ok(go(&api, LIST))
+}
+
 fn go(api: &IdApi, path: &str) -> Response {
     Redirect::to(&format!("{}{path}", api.settings.base_path())).into_response()
 }
@@ -161,9 +173,9 @@ impl ListForms {
             self.new_quota.as_ref().and_then(|it| supplies.iter().find(|one| one.name.as_str() == it.namespace));
         if self.quota_refusal.is_none() {
             // Without the current quota, the form would be empty, and sending it would remove the quota.
-            self.new_quota = self.new_quota.zip(limited).map(|(form, limited)| match form.asked {
-                Some(_) => form,
-                None => NewQuota { quota: limited.quota.map_or_default(|quota| quota.to_string()), ..form },
+            self.new_quota = self.new_quota.zip(limited).map(|(form, limited)| {
+                let quota = limited.quota.map_or_default(|quota| quota.to_string());
+                if form.asked.is_some() { form } else { NewQuota { shown: Some(quota.clone()), quota, ..form } }
             });
         }
         let shown = kinds::thin_out(&supplies);
@@ -194,6 +206,7 @@ impl ListForms {
             rows: listed.into_iter().map(Row::new).collect(),
             has_patterns,
             granted: limited.map(|it| number(it.granted)),
+            other_limit: limited.and_then(kinds::other_limit),
             patterns: patterns.iter().map(|pattern| PatternRow::new(&pattern.status)).collect(),
             create_forms: self.new_namespace.forms(self.create_refusal.as_deref()),
             layout,

@@ -1,14 +1,14 @@
 //! The forms that create a namespace of each kind, or a pattern.
 
 use serde::Deserialize;
-use stint_api::http::error::Problem;
+use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::namespace_name;
 use stint_api::http::state::IdApi;
 use stint_idgen::allocator::PeriodUnit;
 use stint_model::access::permit::{Administer, Permit};
 use stint_service::ids::namespaces::{Kind, NamespaceSettings};
 
-use super::requests::whole_number;
+use super::requests::{read_maximum, whole_number};
 
 /// Which of the forms was sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -57,14 +57,13 @@ impl NewNamespace {
     pub(super) async fn create(&self, api: &IdApi, admin: &Permit<Administer>) -> Result<String, Problem> {
         let (name, settings) = (self.name.trim(), self.settings()?);
         if self.kind == FormKind::Pattern {
-            let most = whole_number("max_namespaces", &self.max_namespaces)?;
-            let most = most.map(|most| u32::try_from(most).unwrap_or(u32::MAX));
-            api.patterns.create(admin, name, &settings, most).await?;
-            return Ok(super::LIST.to_owned());
+            let most = read_maximum(&self.max_namespaces)?;
+            let (_, is_new) = api.patterns.create(admin, name, &settings, most).await?;
+            return if is_new { Ok(super::LIST.to_owned()) } else { Err(exists_already(name)) };
         }
         let name = namespace_name("name", name.to_owned())?;
-        api.create_namespace(admin, &name, settings).await?;
-        Ok(super::namespace::path(&name))
+        let created = api.create_namespace(admin, &name, settings).await?;
+        if created.is_new { Ok(super::namespace::path(&name)) } else { Err(exists_already(name.as_str())) }
     }
 
     fn settings(&self) -> Result<NamespaceSettings, Problem> {
@@ -108,4 +107,11 @@ impl NewNamespace {
         };
         all.map(form).into()
     }
+}
+
+/// The API accepts the same settings again, so that programs can repeat a request. A person would take the old
+/// namespace for a new one.
+fn exists_already(name: &str) -> Problem {
+    let detail = format!("nothing was created, because `{name}` exists already; for a new one, use another name");
+    Problem::field(ProblemKind::NamespaceDiffers, "name", detail)
 }

@@ -32,6 +32,30 @@ impl PatternRow {
     }
 }
 
+/// Says what stops a namespace, if raising its quota wouldn't give it more IDs.
+pub(super) fn other_limit(supply: &RemainingIds) -> Option<String> {
+    let is_stopped_elsewhere = match supply.quota {
+        Some(quota) => supply.left < quota.saturating_sub(supply.granted),
+        None => supply.is_nearly_used(),
+    };
+    if !is_stopped_elsewhere {
+        return None;
+    }
+    let left = number(supply.left);
+    Some(match &supply.shape {
+        None => format!(
+            "A higher limit doesn’t help: no ID may be above {}, which leaves {left}. To raise that, run “stint \
+             namespaces set {} --max NUMBER”.",
+            number(supply.max),
+            supply.name
+        ),
+        Some(shape) => {
+            let period = current_period(shape).map_or_default(|period| format!(" {period}"));
+            format!("A higher limit doesn’t help: its digits, which can’t be changed, leave {left} IDs{period}.")
+        }
+    })
+}
+
 /// Keeps only the first few namespaces that match each pattern, such as `tickets.*`, so that they don't push all other
 /// namespaces off the page.
 pub(super) fn thin_out(supplies: &[RemainingIds]) -> Vec<&RemainingIds> {

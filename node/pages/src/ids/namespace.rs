@@ -9,7 +9,7 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Deserialize;
 use stint_api::diagnosis::headroom;
-use stint_api::format::{number, time};
+use stint_api::format::number;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::Query;
 use stint_api::http::html::form::CheckedForm;
@@ -17,6 +17,7 @@ use stint_api::http::html::layout::{Layout, Section};
 use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
 use stint_idgen::allocator::NamespaceName;
+use stint_model::access::permit::UseIds;
 use stint_model::ports::coordination::ClusterStatus;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::diagnosis::Contact;
@@ -25,11 +26,11 @@ use stint_service::ids::namespaces::NamespaceChange;
 
 use super::blocks::{Blocks, Mark, OwnNode};
 use super::facts::Facts;
+use super::go;
 use super::picker::Picker;
-use super::requests::Wanted;
+use super::requests::{Lookup, Wanted};
 use super::snippets::{Snippet, snippets};
 use super::visit::{Visit, unless_silent};
-use super::{PageQuery, go};
 
 #[derive(Template)]
 #[template(path = "namespace.html")]
@@ -69,13 +70,14 @@ pub(super) async fn show(
     session: Session,
     name: Result<Path<NamespaceName>, PathRejection>,
     headers: HeaderMap,
-    Query(query): Query<PageQuery>,
+    Query(lookup): Query<Lookup>,
 ) -> Result<Response, Problem> {
-    let (sender, Path(name)) = (session.permit()?, name.map_err(|_| no_such_name())?);
+    session.permit::<UseIds>()?;
+    let Path(name) = name.map_err(|_| no_such_name())?;
     if name.is_snowflake() {
         return Ok(go(&api, "/ui/ids/pools"));
     }
-    let visit = Visit::look_up(&api, &sender, name.to_string(), query.id).await?;
+    let visit = Visit::look_up(&api, &session, name.to_string(), lookup).await?;
     render(&api, &session, &name, &headers, &visit).await
 }
 
@@ -165,7 +167,7 @@ async fn render(
         known: Picker::only(name.as_str()),
         snippets: snippets(&api.settings, headers, name),
         visit,
-        time: time(UnixMs::from_clock(now_ms)),
+        time: session.zone.time(UnixMs::from_clock(now_ms)),
         layout,
     }))
 }

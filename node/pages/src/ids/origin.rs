@@ -1,6 +1,7 @@
 //! Where an ID comes from, in words. They claim no more than the table in `docs/ids/id-audit.md`.
 
-use stint_api::format::{number, time};
+use stint_api::format::number;
+use stint_api::http::site::zone::Zone;
 use stint_idgen::allocator::{GrantFate, GrantRecord};
 use stint_idgen::base62;
 use stint_idgen::snowflake::Snowflake;
@@ -38,7 +39,7 @@ pub(super) struct Block {
 
 impl Origin {
     /// Describes a decoded ID. Snowflake IDs and lost tenants have no `namespace`.
-    pub(super) fn new(decoded: DecodedId, namespace: Option<&NamespaceReport>, now_ms: u64) -> Self {
+    pub(super) fn new(decoded: DecodedId, namespace: Option<&NamespaceReport>, now_ms: u64, zone: &Zone) -> Self {
         let (id, plain) = (decoded.id, decoded.counter.unwrap_or(decoded.id));
         let periodic = namespace.and_then(|it| it.shape.as_ref()?.periodic());
         let mut origin = match decoded.trace {
@@ -54,14 +55,14 @@ impl Origin {
             Trace::NotIssued => Self::saying(NOT_ISSUED, "It may be issued later, or never."),
             Trace::Unknown => Self::saying(UNKNOWN, "The restored backup lacks it, but it may have been issued since."),
             Trace::Unconfirmed => Self::saying(UNKNOWN, "At the moment, no leader confirms that it is still free."),
-            Trace::Granted { grant, run, state } => Self::granted(plain, &grant, run, state),
+            Trace::Granted { grant, run, state } => Self::granted(plain, &grant, run, state, zone),
             Trace::Forgotten { .. } if namespace.is_some_and(|it| it.status.ordered) => {
                 Self::saying(UNKNOWN, "It was granted or skipped. Stint keeps no record of ordered IDs.")
             }
             Trace::Forgotten { .. } => {
                 Self::saying(UNKNOWN, "It was skipped, or the record of its block is too old or was lost in a restore.")
             }
-            Trace::Snowflake(snowflake) => Self::snowflake(snowflake, now_ms),
+            Trace::Snowflake(snowflake) => Self::snowflake(snowflake, now_ms, zone),
         };
         origin.facts.extend(decoded.counter.map(|counter| ("Counter, before scrambling", number(counter))));
         origin.facts.push(("As a number", id.to_string()));
@@ -77,7 +78,7 @@ impl Origin {
     }
 
     /// Describes an ID in a granted block. In a scrambled namespace, `id` and `run` are the counters before scrambling.
-    fn granted(id: u64, grant: &GrantRecord, run: IdRun, state: IdState) -> Self {
+    fn granted(id: u64, grant: &GrantRecord, run: IdRun, state: IdState, zone: &Zone) -> Self {
         let (title, reason) = match (state, grant.fate) {
             (IdState::Unused, _) => ("Never issued", "Its node gave up the block before this ID. Nobody will get it."),
             (IdState::Lost, _) => (UNKNOWN, "Its node never reported on the block. If it wasn’t, it never will be."),
@@ -93,14 +94,14 @@ impl Origin {
         ];
         // Very old records have no time.
         if grant.granted_at_ms > 0 {
-            facts.push(("Block granted at", time(UnixMs::from_clock(grant.granted_at_ms))));
+            facts.push(("Block granted at", zone.time(UnixMs::from_clock(grant.granted_at_ms))));
         }
         let position = id.saturating_sub(run.first()) / (run.end() - run.first()).div_ceil(100);
         let block = Block { first: number(run.first()), last: number(run.end() - run.step()), position };
         Self { title, reason, block: Some(block), facts }
     }
 
-    fn snowflake(parts: Snowflake, now_ms: u64) -> Self {
+    fn snowflake(parts: Snowflake, now_ms: u64, zone: &Zone) -> Self {
         let said = if parts.timestamp_ms > now_ms + CLOCK_ERROR_MS {
             Self::saying(
                 "Its time is in the future",
@@ -110,7 +111,7 @@ impl Origin {
             Self::saying(UNKNOWN, "Stint keeps no record of Snowflake IDs. This is what the number itself says.")
         };
         let facts = vec![
-            ("Time in the ID", time(UnixMs::from_clock(parts.timestamp_ms))),
+            ("Time in the ID", zone.time(UnixMs::from_clock(parts.timestamp_ms))),
             ("Worker ID", parts.worker.get().to_string()),
         ];
         Self { facts, ..said }
@@ -139,7 +140,12 @@ mod tests {
             fate,
         };
         let trace = Trace::Granted { grant, run: IdRun::new(412_608_001, 2_000, 1), state };
-        Origin::new(DecodedId { id: 412_608_733, code: None, counter: None, trace }, None, 0)
+        Origin::new(
+            DecodedId { id: 412_608_733, code: None, counter: None, trace },
+            None,
+            0,
+            &Zone(jiff::tz::TimeZone::UTC),
+        )
     }
 
     #[test]

@@ -4,6 +4,7 @@ use serde::Deserialize;
 use stint_api::format::{number, without_separators};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::namespace_name;
+use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
 use stint_idgen::base62;
 use stint_model::access::identity::Identity;
@@ -11,6 +12,7 @@ use stint_model::access::permit::{Administer, Permit};
 use stint_model::ids::ports::id_source::IdRun;
 use stint_service::ids::decode::{DecodeError, Trace};
 use stint_service::ids::namespaces::NamespaceChange;
+use stint_service::ids::patterns::{PatternChange, prefix_of};
 
 use super::origin::Origin;
 
@@ -41,6 +43,15 @@ pub(super) struct Drawn {
     pub(super) text: String,
 }
 
+/// An ID to look up.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Lookup {
+    pub(super) id: String,
+    /// `base62` if an ID that has only digits was issued as "Letters and digits", as `100` is for 3844.
+    reading: String,
+}
+
 /// The form that changes a namespace's quota. An empty `quota` removes the limit.
 #[derive(Debug, Deserialize)]
 pub(super) struct NewQuota {
@@ -49,6 +60,15 @@ pub(super) struct NewQuota {
     /// The quota about which the page has asked, because it leaves no IDs.
     #[serde(default)]
     pub(super) asked: Option<u64>,
+    /// The quota that the form has shown, so that it doesn't replace a colleague's newer one unseen.
+    pub(super) shown: Option<String>,
+}
+
+/// The form that changes how many namespaces a pattern may have.
+#[derive(Debug, Deserialize)]
+pub(super) struct NewMaximum {
+    pattern: String,
+    max_namespaces: String,
 }
 
 impl Default for Wanted {
@@ -96,22 +116,36 @@ fn range(run: &IdRun) -> String {
     }
 }
 
-/// Finds out where an ID comes from.
-pub(super) async fn find_origin(api: &IdApi, sender: &Identity, namespace: &str, id: &str) -> Result<Origin, Problem> {
-    let namespace = namespace_name("namespace", namespace.to_owned())?;
-    match api.decode.decode_for(sender, &namespace, &without_separators(id.trim()), false).await {
-        Ok(decoded) => {
-            let report = match decoded.trace {
-                Trace::Snowflake(_) => None,
-                _ => api.namespaces.get(sender, &namespace).await.ok(),
-            };
-            Ok(Origin::new(decoded, report.as_ref(), api.clock.unix_ms()))
+impl Lookup {
+    /// An empty form for IDs in this format.
+    pub(super) fn for_format(format: Format) -> Self {
+        let reading = if format == Format::Base62 { "base62" } else { "" };
+        Self { id: String::new(), reading: reading.to_owned() }
+    }
+
+    pub(super) fn is_base62(&self) -> bool {
+        self.reading == "base62"
+    }
+
+    /// Finds out where the ID comes from.
+    pub(super) async fn find_origin(&self, api: &IdApi, session: &Session, namespace: &str) -> Result<Origin, Problem> {
+        let sender = &session.identity;
+        let namespace = namespace_name("namespace", namespace.to_owned())?;
+        let id = without_separators(self.id.trim());
+        match api.decode.decode_for(sender, &namespace, &id, self.is_base62()).await {
+            Ok(decoded) => {
+                let report = match decoded.trace {
+                    Trace::Snowflake(_) => None,
+                    _ => api.namespaces.get(sender, &namespace).await.ok(),
+                };
+                Ok(Origin::new(decoded, report.as_ref(), api.clock.unix_ms(), &session.zone))
+            }
+            Err(DecodeError::Malformed) => Err(Problem::new(
+                ProblemKind::IdNotFound,
+                "an ID is a number, letters and digits, or a text such as ord_00000000004k8",
+            )),
+            Err(error) => Err(error.into()),
         }
-        Err(DecodeError::Malformed) => Err(Problem::new(
-            ProblemKind::IdNotFound,
-            "an ID is a number, letters and digits, or a text such as ord_00000000004k8",
-        )),
-        Err(error) => Err(error.into()),
     }
 }
 
@@ -122,7 +156,18 @@ impl NewQuota {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
         let asked = self.asked.take();
         let quota = whole_number("quota", &self.quota)?;
-        let granted = api.namespaces.get(admin, &namespace).await?.status.totals.granted;
+        let status = api.namespaces.get(admin, &namespace).await?.status;
+        let current = status.spec.quota.map_or_default(|quota| quota.to_string());
+        let shown = self.shown.replace(current.clone());
+        if shown.is_some_and(|shown| shown != current) && quota != status.spec.quota {
+            let now = status.spec.quota.map_or_else(|| "none".to_owned(), number);
+            let detail = format!(
+                "not saved, because somebody has changed the limit to {now} since you opened this form; set yours \
+                 again to replace it"
+            );
+            return Err(Problem::field(ProblemKind::InvalidField, "quota", detail));
+        }
+        let granted = status.totals.granted;
         if quota != asked && quota.is_some_and(|quota| quota <= granted) {
             self.asked = quota;
             return Ok(false);
@@ -131,6 +176,22 @@ impl NewQuota {
         api.namespaces.change(admin, &namespace, change).await?;
         Ok(true)
     }
+}
+
+impl NewMaximum {
+    pub(super) async fn set(&self, api: &IdApi, admin: &Permit<Administer>) -> Result<(), Problem> {
+        let prefix = prefix_of(&self.pattern)
+            .ok_or_else(|| Problem::field(ProblemKind::InvalidField, "pattern", "use a pattern such as tickets.*"))?;
+        let max_namespaces = read_maximum(&self.max_namespaces)?;
+        api.patterns.change(admin, &prefix, PatternChange { max_namespaces, ..PatternChange::default() }).await?;
+        Ok(())
+    }
+}
+
+/// The number in the field "Maximum number of namespaces". `None` if it is empty.
+pub(super) fn read_maximum(text: &str) -> Result<Option<u32>, Problem> {
+    let most = whole_number("max_namespaces", text)?;
+    Ok(most.map(|most| u32::try_from(most).unwrap_or(u32::MAX)))
 }
 
 /// The number in a field. `None` if it is empty.

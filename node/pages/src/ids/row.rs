@@ -105,6 +105,7 @@ mod tests {
 
     fn supply() -> RemainingIds {
         RemainingIds {
+            max: u64::MAX,
             is_paused: false,
             is_retired: false,
             shape: None,

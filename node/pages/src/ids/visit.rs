@@ -6,12 +6,13 @@ use axum::response::Response;
 use stint_api::format::sentence;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::layout::page;
+use stint_api::http::html::session::Session;
 use stint_api::http::state::IdApi;
 use stint_model::access::permit::{Permit, UseIds};
 use stint_model::ports::coordination::CoordinationError;
 
 use super::origin::Origin;
-use super::requests::{Drawn, Wanted, find_origin};
+use super::requests::{Drawn, Lookup, Wanted};
 
 /// The inputs and results of the forms in one request. Each `*_refusal` is the error message of one form.
 #[derive(Default)]
@@ -23,23 +24,23 @@ pub(super) struct Visit {
     pub(super) wanted: Wanted,
     pub(super) drawn: Option<Drawn>,
     pub(super) draw_refusal: Option<String>,
-    /// The ID to look up.
-    pub(super) id: String,
+    pub(super) lookup: Lookup,
     pub(super) origin: Option<Origin>,
     pub(super) origin_refusal: Option<String>,
 }
 
 impl Visit {
-    /// Looks up `id`, unless it is empty.
+    /// Looks up the ID, unless it is empty.
     pub(super) async fn look_up(
         api: &IdApi,
-        by: &Permit<UseIds>,
+        session: &Session,
         namespace: String,
-        id: String,
+        lookup: Lookup,
     ) -> Result<Self, Problem> {
-        let mut visit = Self { namespace, id, ..Self::default() };
-        if !visit.id.is_empty() {
-            match find_origin(api, by, &visit.namespace, &visit.id).await {
+        session.permit::<UseIds>()?;
+        let mut visit = Self { namespace, lookup, ..Self::default() };
+        if !visit.lookup.id.is_empty() {
+            match visit.lookup.find_origin(api, session, &visit.namespace).await {
                 Ok(origin) => visit.origin = Some(origin),
                 Err(problem) => visit.origin_refusal = Some(visit.refuse(problem)?),
             }
@@ -48,7 +49,8 @@ impl Visit {
     }
 
     pub(super) async fn draw(api: &IdApi, by: &Permit<UseIds>, wanted: Wanted) -> Result<Self, Problem> {
-        let mut visit = Self { namespace: wanted.namespace.clone(), wanted, ..Self::default() };
+        let lookup = Lookup::for_format(wanted.format);
+        let mut visit = Self { namespace: wanted.namespace.clone(), wanted, lookup, ..Self::default() };
         match visit.wanted.draw(api, by).await {
             Ok(drawn) => visit.drawn = Some(drawn),
             Err(problem) => visit.draw_refusal = Some(visit.refuse(problem)?),

@@ -3,6 +3,7 @@
 mod access;
 mod bounds;
 mod claims;
+mod forms;
 mod pages;
 
 use std::collections::BTreeMap;

@@ -56,6 +56,8 @@ pub struct RemainingIds {
     pub is_retired: bool,
     /// How many IDs can still be granted. For a periodic namespace, only the current period counts.
     pub left: u64,
+    /// The highest ID, which is the setting `max` of a plain counter.
+    pub max: u64,
     /// Whether the namespace is out of IDs only until the next period begins.
     pub is_period_full: bool,
     /// The estimated IDs per day. `None` if the last day has no grants to estimate from.
@@ -87,6 +89,7 @@ impl RemainingIds {
             shape: report.shape,
             pattern: report.pattern,
             quota: report.status.spec.quota,
+            max: report.status.spec.limit - 1,
             used_percent: (100.0 * used_ratio).floor(),
             is_paused: report.paused,
             is_retired: report.retired,

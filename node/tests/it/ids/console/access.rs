@@ -12,7 +12,7 @@ const REQUESTS: [(&str, &str, [u16; 3]); 20] = [
     ("/ui/ids", "", [200, 200, 200]),
     ("/ui/ids", "namespace=users&count=1&as=number", [200, 200, 403]),
     ("/ui/ids/pools", "", [200, 200, 200]),
-    ("/ui/ids/namespaces", "name=users", [303, 403, 403]),
+    ("/ui/ids/namespaces", "name=invoices", [303, 403, 403]),
     ("/ui/ids/quota", "namespace=orders&quota=", [303, 403, 403]),
     (ORDERS, "", [200, 200, 200]),
     (ORDERS, "namespace=orders&count=1&as=number", [200, 200, 200]),

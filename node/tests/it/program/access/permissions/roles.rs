@@ -90,6 +90,8 @@ pub(super) const PAGES: &[(&str, &str, &str)] = &[
     ("GET /ui/ids/namespaces/{name}", "ids", ""),
     ("POST /ui/ids/namespaces/{name}", "ids", "namespace=orders&count=1&as=number"),
     ("GET /ui/ids/pools", "ids", ""),
+    ("GET /ui/ids/maximum", "ids", ""),
+    ("POST /ui/ids/maximum", "admin", "pattern=tickets.*&max_namespaces=5"),
     ("GET /ui/ids/quota", "ids", ""),
     ("POST /ui/ids/quota", "admin", "namespace=orders&quota=5"),
     ("GET /ui/ids/retirement", "ids", ""),
