@@ -70,6 +70,8 @@ pub struct Failing {
     /// The latest error message. It can name hosts and tables, so only operators may see it.
     pub last_error: String,
     pub last_kind: FailureKind,
+    /// How long ago the latest failure was.
+    pub since_last: Duration,
 }
 
 /// The recent failures of one node. Clones share them.
@@ -195,6 +197,7 @@ impl Series {
             attempts: failures + self.successes_between + self.successes_since,
             last_error: self.last_error.clone(),
             last_kind: self.last_kind,
+            since_last: last.elapsed(),
         })
     }
 }

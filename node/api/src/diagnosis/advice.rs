@@ -354,13 +354,19 @@ impl Advice {
 
     /// Advice for failing requests or tasks. Errors with a known cause get a specific action, all others a general
     /// action.
-    fn about_failing(kind: &'static str, fact: String, all: &[Failing]) -> Self {
+    fn about_failing(kind: &'static str, mut fact: String, all: &[Failing]) -> Self {
         // These words are Postgres's own. Only the text of its errors gets here.
         const CURES: [(&str, &str); 3] = [
             ("permission denied", "Grant what is missing. `stint doctor` without --server prints the statement."),
             ("lock timeout", "Look for locks and long transactions in pg_stat_activity."),
             ("no equivalent in encoding", "Dump the database, and restore it into one with the encoding UTF8."),
         ];
+        // Failures are reported for a minute after the last one, unless successes show that they are over.
+        const STILL_FAILING: Duration = Duration::from_secs(5);
+        let since_last = all.iter().map(|failing| failing.since_last).min().unwrap_or_default();
+        if since_last >= STILL_FAILING {
+            fact = format!("{fact}; the last failure was {} ago", span(since_last));
+        }
         let error = all.first().map_or("", |failing| &failing.last_error);
         if all.first().is_some_and(|failing| failing.last_kind == FailureKind::Abandoned) {
             let cure = "Search the logs of this node and the allocators for slow statements, disks and stalls.";

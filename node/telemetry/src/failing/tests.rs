@@ -41,3 +41,13 @@ async fn rare_failures_add_up_only_if_nothing_succeeds_between_them() {
     assert!(!reports(&format!("x{:.<99}", "").repeat(5)).await.contains('!'));
     assert_eq!(reports(&format!("x{:99}", "").repeat(3)).await.find('!'), Some(200));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_report_says_how_long_ago_the_last_failure_was() {
+    let tracker = FailureTracker::default();
+    for _ in 0..3 {
+        tracker.failed(EDITS, "no".to_owned());
+    }
+    advance(Duration::from_secs(40)).await;
+    assert_eq!(tracker.failing()[0].since_last, Duration::from_secs(40));
+}
