@@ -319,14 +319,14 @@ impl ManageKeys {
         if end == NewEnd::Same && old.expires_at.is_some_and(|expiry| expiry <= self.now()) {
             return Err(RotateError::Expired);
         }
-        Ok(self.replace(by, old, grace, end).await?)
+        Ok(self.replace(by, old, self.now().plus(grace), end).await?)
     }
 
     async fn replace(
         &self,
         by: &Identity,
         old: KeyRecord,
-        grace: Duration,
+        old_end: UnixMs,
         end: NewEnd,
     ) -> Result<(ApiKey, KeyRecord), StoreError> {
         let KeyRecord { id, name, owner, owner_name, scopes, namespaces, own_expires_at, .. } = old;
@@ -339,7 +339,7 @@ impl ManageKeys {
         let rotating = async {
             let new =
                 self.insert(by, Some(owner), KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?;
-            self.store.expire_key(id, self.now().plus(grace)).await?;
+            self.store.expire_key(id, old_end).await?;
             self.forget(id);
             Ok(new)
         };

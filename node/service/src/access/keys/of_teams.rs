@@ -51,8 +51,8 @@ pub(crate) fn are_for_links(scopes: Scopes) -> bool {
     scopes.iter().all(|scope| matches!(scope, Scope::LinksRead | Scope::LinksWrite | Scope::LinksShorten))
 }
 
-/// A version that forms send back, to detect a concurrent rotation. It is the key's expiry, which a rotation changes
-/// unless the key expires within a day anyway.
+/// A version that forms send back, to detect a concurrent rotation. It is the key's expiry, which a rotation always
+/// changes.
 pub fn version(key: &KeyRecord) -> i64 {
     key.expires_at.map_or(0, UnixMs::get)
 }
@@ -127,7 +127,10 @@ impl ManageKeys {
             return Err(TeamKeyError::Stale);
         }
         self.check_room(by).await?;
-        Ok(self.replace(by, key, GRACE, end).await?)
+        // A key that ends within a day anyway ends a millisecond earlier, so that its version changes.
+        let latest_end = key.expires_at.map_or(UnixMs::MAX, |end| end.minus(Duration::from_millis(1)));
+        let old_end = self.now().plus(GRACE).min(latest_end);
+        Ok(self.replace(by, key, old_end, end).await?)
     }
 
     /// Revokes a key of the sender's team.

@@ -260,6 +260,11 @@ async fn a_form_that_is_out_of_date_changes_nothing() {
     assert_eq!(operator.submit(&key, &[("do", "rotate"), ("seen", &old)]).await.status, 303);
     says(&operator.submit(&key, &[("do", "rotate"), ("seen", &old)]).await, 409, "was rotated since");
     assert_eq!(operator.open("/ui/keys").await.text().matches("href=\"/ui/keys/").count(), 2);
+
+    // The rotated key is on its last day now.
+    let old = seen(&operator, &key).await;
+    assert_eq!(operator.submit(&key, &[("do", "rotate"), ("seen", &old)]).await.status, 303);
+    says(&operator.submit(&key, &[("do", "rotate"), ("seen", &old)]).await, 409, "was rotated since");
 }
 
 #[tokio::test]
