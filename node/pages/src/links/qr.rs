@@ -1,7 +1,7 @@
 //! A link as pages offer it for use: its short URL, whether it works, and its QR code in the team's colour.
 
 use serde::Deserialize;
-use stint_api::format::{day, sentence, without_scheme};
+use stint_api::format::{sentence, without_scheme};
 use stint_api::http::error::Problem;
 use stint_api::http::links::wire::parameters::{DEFAULT_MARGIN, MAX_MARGIN};
 use stint_api::http::site::zone::Zone;
@@ -38,10 +38,10 @@ pub(super) struct Existing {
 }
 
 impl Existing {
-    pub(super) fn new(api: &Api, link: &Link) -> Self {
+    pub(super) fn new(api: &Api, link: &Link, zone: &Zone) -> Self {
         let domain = link.domain().and_then(|id| api.short_domains.by_id(id));
         Self {
-            created: day(link.created_at),
+            created: zone.day(link.created_at),
             target: link.content_or_blank().url.as_str().to_owned(),
             host: domain.map_or_default(|domain| domain.host.clone()),
         }
@@ -49,7 +49,7 @@ impl Existing {
 }
 
 pub(super) struct QrCode {
-    /// Whether the QR image is available. The API serves it only for links that work now or are scheduled.
+    /// Whether the QR image is available. The API serves it only for links that redirect now or are scheduled.
     pub(super) is_ready: bool,
     /// The image's URL. It already has a query string, so append parameters with `&`.
     pub(super) image: String,
@@ -83,8 +83,9 @@ impl ShortLink {
         let (code, url) = (api.path_name(link), api.short_url(link.domain(), &api.code(link)));
         let now = UnixMs::from_clock(api.clock.unix_ms());
         let is_scheduled = matches!(link.state_at(now), LinkState::Scheduled(_)) && !api.targets.blocks(link);
+        let leads_on = link.target_after_end(now).is_some() && !api.targets.blocks(link);
         let qr = QrCode {
-            is_ready: is_scheduled || inactive_reason(api, link, now).is_none(),
+            is_ready: is_scheduled || leads_on || inactive_reason(api, link, now).is_none(),
             image: format!(
                 "{}/api/v1/links/{code}/qr?color={color}&margin={margin}&count_scans=true",
                 api.settings.base_path()

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{TestNode, in_parallel};
+use crate::support::{Browser, TestNode, assert_says, in_parallel};
 
 #[tokio::test]
 async fn only_wrong_passwords_count_for_each_link_and_client() {
@@ -24,4 +24,21 @@ async fn only_wrong_passwords_count_for_each_link_and_client() {
     assert_eq!(visit(1, "/second-link", "8.8.8.8", "sesame").await, [1, 0, 0]);
     assert_eq!(visit(1, "/first-link", "8.8.4.4", "sesame").await, [1, 0, 0]);
     assert_eq!(visit(15, "/first-link", "10.0.0.1", "guess").await, [0, 15, 0], "a private address may be shared");
+}
+
+#[tokio::test]
+async fn an_empty_password_is_no_guess_and_after_too_many_the_page_says_how_long_to_wait() {
+    let node = TestNode::start_with(&[("http.trusted_proxies", "127.0.0.1")]).await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "locked", "password": "sesame" })).await;
+    let browser = Browser::new(&node.client());
+    let enter =
+        async |password| browser.send("/locked", &[("x-forwarded-for", "8.8.8.8")], &[("password", password)]).await;
+    for _ in 0..20 {
+        let page = enter("").await;
+        assert_eq!(page.status, 401);
+        assert!(!page.text().contains("aria-invalid"), "{page:?}");
+    }
+    let pages = in_parallel(20, 0..20, async |_| enter("guess").await).await;
+    let refused = pages.iter().find(|page| page.status == 429).unwrap();
+    assert_says(refused, &["name=\"password\"", "Try again in 1 min."]);
 }

@@ -211,18 +211,18 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
     Some(redirect)
 }
 
-/// Finds a link that a visitor could follow now, or once it has started. Counts nothing.
+/// Finds a link that a visitor could follow now, or once it has started, if only to its address for afterwards.
+/// Counts nothing.
 pub(super) async fn look_up(api: &Api, code: &str) -> Result<Arc<Link>, Problem> {
     retry_if_changed(|| async {
         let (link, tier) = api.resolve.find(code).await?.ok_or_else(|| refuse(&Follow::Missing, code))?;
         let Some(follow) = api.resolve.follow(Arc::clone(&link), tier, false).await? else { return Ok(None) };
         match follow {
-            Follow::To { .. } | Follow::Scheduled(_) if api.targets.blocks(&link) => {
-                Err(explained(ProblemKind::TargetBlocked))
-            }
-            Follow::To { .. } | Follow::Scheduled(_) => Ok(Some(link)),
-            missed => Err(refuse(&missed, code)),
+            Follow::To { .. } | Follow::Scheduled(_) => {}
+            Follow::Expired(_) | Follow::UsedUp if link.options().expired_url.is_some() => {}
+            missed => return Err(refuse(&missed, code)),
         }
+        if api.targets.blocks(&link) { Err(explained(ProblemKind::TargetBlocked)) } else { Ok(Some(link)) }
     })
     .await
 }

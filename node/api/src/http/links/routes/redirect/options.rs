@@ -31,6 +31,8 @@ pub(super) async fn check_password(
         }
         return Ok(());
     };
+    let given = given.filter(|given| !given.is_empty());
+    let origin = origin(&request.headers).map(str::to_owned);
     if let Some(password) = given.and_then(|given| given.parse().ok()) {
         // Checking a password is slow on purpose, and any stranger can ask for it. So this wait must not count as the
         // server being slow.
@@ -38,7 +40,12 @@ pub(super) async fn check_password(
         let _permit = api.capacity.password_checks.try_take(account::party(), 1)?;
         let client = peer(request).and_then(|peer| api.clients.single_client(peer, &request.headers));
         let is_right = match client.map(|client| api.password_tries.of(client, link.key)) {
-            Some(tries) => api.passwords.check_guess(account::party(), password, hash, tries).await??,
+            Some(tries) => {
+                let checked = api.passwords.check_guess(account::party(), password, hash, tries).await?;
+                checked.map_err(|refusal| {
+                    Problem::from(refusal).with_page_data(Some(PageData::Password(origin.clone())))
+                })?
+            }
             None => api.passwords.check(account::party(), password, hash).await?,
         };
         if is_right {
@@ -56,7 +63,7 @@ pub(super) async fn check_password(
         None => Problem::new(ProblemKind::PasswordNeeded, "send the link's password in the header X-Link-Password"),
         Some(_) => Problem::new(ProblemKind::PasswordWrong, "this isn't the link's password").guessed(),
     };
-    Err(problem.with_page_data(origin(&request.headers).map(|origin| PageData::Origin(origin.to_owned()))))
+    Err(problem.with_page_data(Some(PageData::Password(origin))))
 }
 
 /// The final target for this visitor, after applying rules and forwarding. `rest` is the path after the link's name.
