@@ -5,6 +5,7 @@
 //   <form data-edited>               has such edits from the start, because the server has refused them
 //   <input id="tags" list="name">    suggests the list's tags after each comma too
 //   <select name="zone">             converts the times that weren't edited to the chosen zone
+//   <p data-if-longer="bytes">       is shown while the campaign's name is longer
 //   <summary><span class="values">   gets the edited values of its group when that is folded
 
 /** Longer than Stint and its proxy wait. */
@@ -35,7 +36,9 @@ async function send(form, submitter) {
   history.replaceState(null, "", location.pathname + location.search);
   // Only the page knows the address with its version, under which that module is loaded already.
   const shared = document.querySelector("script[src*='/static/stint.js']")?.getAttribute("src") ?? "";
-  const { chooseZone, pageOf, showFailure } = await import(shared);
+  const { chooseZone, freeze, pageOf, showFailure } = await import(shared);
+  const thaw = freeze(form);
+  addEventListener("pagehide", thaw, { once: true });
   try {
     // With this header, Stint names the next page instead of redirecting, because `fetch` would drop its fragment.
     const headers = { Accept: "text/html", "Stint-Script": "1" };
@@ -50,7 +53,7 @@ async function send(form, submitter) {
     chooseZone();
     begin();
   } catch (error) {
-    form.removeAttribute("aria-busy");
+    thaw();
     showFailure(form, error);
   }
 }
@@ -192,3 +195,10 @@ addEventListener("beforeunload", (event) => {
 // "Back" shows this page as it was left.
 addEventListener("pagehide", () => linkForm()?.removeAttribute("aria-busy"));
 begin();
+
+document.addEventListener("input", ({ target }) => {
+  const note = document.querySelector("[data-if-longer]");
+  if (!(target instanceof HTMLInputElement) || target.id !== "utm_campaign" || !note) return;
+  const bytes = new TextEncoder().encode(target.value.trim()).length;
+  note.toggleAttribute("hidden", bytes <= Number(note.getAttribute("data-if-longer")));
+});

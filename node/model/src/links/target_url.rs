@@ -74,6 +74,8 @@ pub enum TargetUrlError {
     Intent,
     #[error("the URL has no host; write it as https://host/path")]
     NoHost,
+    #[error("the URL begins with two schemes, as in https://https://example.com; remove one")]
+    DoubledScheme,
     #[error("the host is invalid: {0}")]
     BadHost(url::ParseError),
     #[error("the host contains the character `{0}`, which isn't allowed in a host")]

@@ -2,7 +2,6 @@
 //! somebody else has saved. `link_form.html` draws it, except for the target and the buttons.
 
 mod audience;
-mod campaign;
 mod editor;
 mod groups;
 mod merge;
@@ -17,6 +16,7 @@ use stint_api::format::without_separators;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::links::wire::links::{CreateLinkRequest, SocialBody, UpdateLinkRequest};
 use stint_api::http::site::zone::Zone;
+use stint_model::links::campaign::{self, with_campaign};
 use stint_model::links::link::{Link, LinkContent};
 use stint_model::links::redirect::RedirectOptions;
 use stint_model::links::target_url::TargetUrl;
@@ -99,6 +99,8 @@ pub(super) struct LinkForm {
     pub(super) version: Option<i64>,
     /// A hash of each field's initial value, to detect edits. The values themselves would double the form's size.
     pub(super) shown: String,
+    /// The initial value of `tags`, to tell which tags the user has added and removed.
+    pub(super) shown_tags: String,
     /// For a duplicate: the target of the original, to tell copied UTM fields from edited ones.
     pub(super) original_url: String,
 }
@@ -254,7 +256,7 @@ impl LinkForm {
         zone: &Zone,
     ) -> Result<UpdateLinkRequest, Problem> {
         self.check_rows(before)?;
-        let schedule = self.change_of_schedule(content, &target, zone)?;
+        let schedule = self.change_of_schedule(before, content, &target, zone)?;
         self.check_times_of_rows(before, zone)?;
         if !self.password_again.is_empty() && given(&self.password).is_none() {
             return Err(wrong("password", "enter the password again"));
@@ -295,13 +297,19 @@ impl LinkForm {
     /// An update with the start, the end and the other targets, as far as they differ from the link's `content`.
     fn change_of_schedule(
         &self,
+        before: &Self,
         content: &LinkContent,
         target: &str,
         zone: &Zone,
     ) -> Result<UpdateLinkRequest, Problem> {
         let old_start = content.options.valid_from;
         let (start, end) = (self.start(zone)?, self.end(zone)?);
-        let (rows, address) = self.other_targets(content.url.as_str(), target);
+        let (rows, address) = if !self.rules_as_typed.is_empty() && before.rules_as_typed.is_empty() {
+            // The user has just ticked the box, and the form shows the other targets with the link's campaign.
+            Self { rules_as_typed: String::new(), ..self.clone() }.other_targets(content.url.as_str(), "")
+        } else {
+            self.other_targets(content.url.as_str(), target)
+        };
 
         // Only new times are checked, so that a link with odd times from the API can still get another title.
         if (start.is_some() && start != old_start) || (end.is_some() && end != content.expires_at) {
@@ -327,11 +335,6 @@ impl LinkForm {
         }
         Ok(change)
     }
-}
-
-/// Another target of a link, after the link's own has changed from `old` to `new`: with the campaign of `new`.
-pub(super) fn with_campaign(url: &str, old: &str, new: &str) -> String {
-    campaign::follow(url, &campaign::split(old).1, &campaign::split(new).1)
 }
 
 /// The end of a link for a day and a time as they were typed. `None` if both are empty.

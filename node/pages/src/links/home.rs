@@ -28,10 +28,12 @@ use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::access::Scope;
 use stint_model::access::permit::{ReadLinks, Whose};
+use stint_model::links::link::Link;
 use stint_model::ports::entropy::random_128;
 use stint_service::links::create::CreatedLink;
+use stint_service::links::resolve::Located;
 
-use super::form::{Editor, LinkForm};
+use super::form::{Editor, LinkForm, unwrapped};
 use super::list as links;
 use super::parts::domain_choice;
 use super::parts::scripted::name_next_page;
@@ -58,6 +60,8 @@ struct Home {
     several: Vec<String>,
     /// Whether to create a new link even if the team has a link to the same target.
     is_separate: bool,
+    /// The short link that the user has pasted as a target, and that the form now duplicates.
+    pasted: Option<String>,
 }
 
 /// The form's control fields, which aren't properties of the link.
@@ -124,7 +128,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     }
     let creator = match SingleLinkCreator::from_request_parts(&mut parts, &api).await {
         // A stranger over the rate limit is refused before the form is read.
-        Err(problem) if problem.kind() != ProblemKind::RateLimited || session.is_none() => return Err(problem),
+        Err(problem) if session.is_none() => return Err(problem),
         creator => creator,
     };
     let fields = read_fields(&api, &parts.headers, body, LARGEST_FORM).await?;
@@ -144,7 +148,9 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     home.editor.has_password = !submission.needs_password.is_empty();
     let creator = match creator {
         Ok(creator) => creator,
-        Err(problem) => return Ok(home.beyond_the_limit(problem)),
+        Err(problem) if problem.kind() == ProblemKind::RateLimited => return Ok(home.beyond_the_limit(problem)),
+        // This comes after the check of the form's team, because the visitor may be only a viewer in the other one.
+        Err(problem) => return Err(problem),
     };
     if let Some(session) = session.as_ref()
         && home.editor.form.more == "default-domain"
@@ -157,6 +163,11 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     }
     if several.len() > 1 && submission.single.is_empty() {
         return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &Home { several, ..home }));
+    }
+    if let Some(session) = &session
+        && let Some(original) = find_pasted(&api, session, &home.editor.form.url).await?
+    {
+        return Ok(home.duplicating(&api, session, &original).show(&api, Some(session), StatusCode::OK).await);
     }
     let creating = async {
         let request = home.editor.creation()?.by_person(home.is_separate);
@@ -171,6 +182,18 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         }
     };
     show_link(&api, session.as_ref(), &zone, &outcome).await
+}
+
+/// The link whose short URL the user has entered as a target, if they may see its settings.
+async fn find_pasted(api: &Api, session: &Session, target: &str) -> Result<Option<Link>, Problem> {
+    let short = unwrapped(target).parse().ok().and_then(|url| api.targets.own_host.name_in(&url));
+    let (Some((names, name)), Ok(reader)) = (short, session.permit::<ReadLinks>()) else { return Ok(None) };
+    match api.resolve.locate(names, &name).await? {
+        Some(Located { link, rest_at: None, .. }) if reader.caller.may_touch(link.owner) && link.content.is_some() => {
+            Ok(Some(find(api, &api.code_of(link.key, None), &reader).await?))
+        }
+        _ => Ok(None),
+    }
 }
 
 /// Shows the new link: above the list, if the user may read it.
@@ -217,6 +240,19 @@ impl Home {
         page(status, &self)
     }
 
+    /// The form that "Duplicate" opens, with what the user has typed. A link with only the original's target would lack
+    /// its password, and have its campaign.
+    fn duplicating(self, api: &Api, session: &Session, original: &Link) -> Self {
+        let Editor { form: typed, zone, .. } = self.editor;
+        let duplicate = LinkForm::duplicate(original, typed.domain.clone(), &zone);
+        let mut home = Self::new(api, Some(session), typed.typed_over(duplicate), &zone);
+        home.is_separate = true;
+        home.pasted = Some(api.short_url(original.domain(), &api.code(original)));
+        home.editor.has_password = original.options().password_hash.is_some();
+        home.editor.is_unsaved = true;
+        home
+    }
+
     /// The form as it was sent, with the status and headers of a reached rate limit.
     fn beyond_the_limit(mut self, problem: Problem) -> Response {
         self.editor.error = Some(("url".to_owned(), sentence(problem.detail())));
@@ -247,6 +283,7 @@ impl Home {
             made: None,
             several: Vec::new(),
             is_separate: false,
+            pasted: None,
         }
     }
 }

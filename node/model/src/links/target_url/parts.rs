@@ -57,6 +57,9 @@ impl<'a> Parts<'a> {
         if self.host.is_empty() {
             return Err(TargetUrlError::NoHost);
         }
+        if self.tail.starts_with("//") && ["http", "https"].iter().any(|it| it.eq_ignore_ascii_case(self.host)) {
+            return Err(TargetUrlError::DoubledScheme);
+        }
         if let Some(port) = self.port.filter(|port| !port.is_empty() && port.parse::<u16>().is_err()) {
             return Err(TargetUrlError::BadPort(port.to_owned()));
         }

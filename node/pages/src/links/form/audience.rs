@@ -17,12 +17,13 @@ const SYSTEMS: [(&str, &[&str]); 6] = [
 impl Row {
     /// Whether every visitor who fits `other` surely fits this row too, apart from the times.
     pub(super) fn has_all_visitors_of(&self, other: &Self) -> bool {
-        let includes = |own: &str, other: &str| {
-            own.is_empty() || !other.is_empty() && split_tags(other).iter().all(|it| split_tags(own).contains(it))
+        let includes = |own: &str, other: &str, fits: fn(&str, &str) -> bool| {
+            let (own, other) = (split_tags(own), split_tags(other));
+            own.is_empty() || !other.is_empty() && other.iter().all(|b| own.iter().any(|a| fits(a, b)))
         };
-        includes(&self.devices, &other.devices)
-            && includes(&self.languages, &other.languages)
-            && includes(&self.countries, &other.countries)
+        includes(&self.devices, &other.devices, str::eq_ignore_ascii_case)
+            && includes(&self.languages, &other.languages, is_language_of)
+            && includes(&self.countries, &other.countries, is_same_country)
     }
 
     /// Whether a visitor can fit both rows, apart from the times.
@@ -35,8 +36,12 @@ impl Row {
         };
         meet(&self.devices, &other.devices, is_or_runs_on)
             && meet(&self.languages, &other.languages, is_language_of)
-            && meet(&self.countries, &other.countries, |a, b| country_code(a).eq_ignore_ascii_case(country_code(b)))
+            && meet(&self.countries, &other.countries, is_same_country)
     }
+}
+
+fn is_same_country(one: &str, other: &str) -> bool {
+    country_code(one).eq_ignore_ascii_case(country_code(other))
 }
 
 fn is_or_runs_on(system: &str, device: &str) -> bool {

@@ -8,6 +8,7 @@ use stint_api::http::links::wire::rules::MAX_RULES;
 use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::access::permit::Whose;
+use stint_model::links::statistics::values;
 
 use super::rules::{Row, input_of_row};
 use super::{LinkForm, given, wrong};
@@ -103,6 +104,12 @@ impl Editor {
     /// The error message for any input of the row at this index.
     pub(crate) fn error_in_row(&self, index: usize) -> Option<&str> {
         self.error_in(&input_of_row(index))
+    }
+
+    /// How many bytes of a campaign's name the statistics keep.
+    #[expect(clippy::unused_self, reason = "the template can only call methods")]
+    pub(crate) const fn campaign_bytes(&self) -> usize {
+        values::MAX_LENGTH
     }
 
     /// The help for "Afterwards, send visitors to".

@@ -3,8 +3,10 @@
 use jiff::tz::TimeZone;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::site::zone::Zone;
+use stint_model::links::campaign;
 
-use super::LinkForm;
+use super::{LinkForm, unwrapped};
+use crate::links::parts::tags::split_tags;
 
 /// The hash of an input's value, after the name of its field.
 type Hashed = (&'static str, String);
@@ -13,6 +15,7 @@ impl LinkForm {
     /// Remembers the current values as those that the form has shown.
     pub(super) fn remember_values(&mut self) {
         self.shown = self.hashes().into_iter().map(|(_, hash)| hash).collect::<Vec<_>>().join(".");
+        self.shown_tags.clone_from(&self.tags);
     }
 
     /// A three-way merge: applies the user's edits to `newer`, the form for the link's current version. Also returns
@@ -25,9 +28,12 @@ impl LinkForm {
             typed.iter().map(|(field, _)| (*field, hashes.next().unwrap_or_else(|| hash("")))).collect();
         let is_edited = |field: &str| differ(field, &typed, &shown) && differ(field, &typed, &current);
 
+        self.tags = merge_tags(&self.shown_tags, &self.tags, &newer.tags);
+
         let mut contested = Vec::new();
         for (field, _) in typed.iter().filter(|(field, _)| is_edited(field) && differ(field, &current, &shown)) {
             let name = match *field {
+                "tags" => continue,
                 "rules_as_typed" => "rules",
                 field if field.starts_with("utm_") => "Campaign",
                 field => field,
@@ -51,6 +57,29 @@ impl LinkForm {
         self.values().into_iter().zip(newer.values()).for_each(take_if_edited);
         let Self { other_names, password, password_again, remove_password, .. } = self;
         (Self { other_names, password, password_again, remove_password, ..newer }, contested)
+    }
+
+    /// The duplicate of a link whose short URL was pasted into this form, with what else the user has typed.
+    pub(crate) fn typed_over(mut self, duplicate: Self) -> Self {
+        let pasted = campaign::split(unwrapped(&std::mem::take(&mut self.url))).1;
+        let fields = [
+            &mut self.utm_campaign,
+            &mut self.utm_source,
+            &mut self.utm_medium,
+            &mut self.utm_term,
+            &mut self.utm_content,
+        ];
+        for (field, pasted) in fields.into_iter().zip(pasted) {
+            if field.trim().is_empty() {
+                *field = pasted;
+            }
+        }
+        let mut empty = Self::default();
+        empty.remember_values();
+        self.shown = empty.shown;
+        self.shown_tags.clear();
+        let alias_length = std::mem::take(&mut self.alias_length);
+        Self { alias_length, ..self.rebase(duplicate).0 }
     }
 
     /// The hashes in the order of `shown`.
@@ -107,6 +136,7 @@ impl LinkForm {
             more: _,
             version: _,
             shown: _,
+            shown_tags: _,
             original_url: _,
             rule_url: _,
             rule_devices: _,
@@ -145,6 +175,20 @@ impl LinkForm {
             ("social.image", social_image),
         ]
     }
+}
+
+/// The `newer` tags, without those that the user has removed from the `shown` ones, and with those that they have added.
+fn merge_tags(shown: &str, typed: &str, newer: &str) -> String {
+    let shown = split_tags(shown);
+    let typed = split_tags(typed);
+    let mut merged = split_tags(newer);
+    merged.retain(|tag| typed.contains(tag) || !shown.contains(tag));
+    for tag in typed {
+        if !shown.contains(&tag) && !merged.contains(&tag) {
+            merged.push(tag);
+        }
+    }
+    merged.join(", ")
 }
 
 /// Whether two forms differ in any input of this field.

@@ -1,4 +1,4 @@
-//! Checks the times of the form's rows, and explains where they clash with each other or with "Works until".
+//! Checks the times of the form's rows, and explains where rows clash with each other or with "Works until".
 
 use jiff::tz::TimeZone;
 use stint_api::http::error::Problem;
@@ -18,6 +18,8 @@ enum Clash {
     EndsEarlier(String),
     /// The earlier row with this number takes all of them.
     ByRow(usize),
+    /// The same, and neither row has times.
+    Hidden(usize),
     /// The earlier row with this number goes on after this row has begun, and keeps some of them.
     PartlyByRow(usize),
 }
@@ -33,6 +35,9 @@ impl Clash {
             }
             Self::ByRow(number) => {
                 format!("row {number} comes first and takes all these visitors; let it end before this row begins")
+            }
+            Self::Hidden(number) => {
+                format!("this row never applies, because row {number} comes first and takes all its visitors")
             }
             Self::PartlyByRow(number) => {
                 format!(
@@ -115,7 +120,7 @@ impl LinkForm {
         Ok(())
     }
 
-    /// A note for the row at `index`, if its times clash with "Works until" or an earlier row.
+    /// A note for the row at `index`, if it clashes with "Works until" or an earlier row.
     pub(super) fn note_on_row(&self, rows: &[Row], index: usize, zone: &Zone) -> Option<String> {
         self.clash(rows, index, zone).map(|clash| clash.advice())
     }
@@ -133,15 +138,11 @@ impl LinkForm {
             return Some(Clash::Expiry);
         }
         let first = |hides: fn(&Row, &Row) -> bool| {
-            Some(
-                rows[..index]
-                    .iter()
-                    .position(|it| !it.url.is_empty() && (it.has_times() || row.has_times()) && hides(it, row))?
-                    + 1,
-            )
+            rows[..index].iter().position(|earlier| !earlier.url.is_empty() && hides(earlier, row)).map(|at| at + 1)
         };
         if let Some(number) = first(Row::covers) {
-            return Some(Clash::ByRow(number));
+            let has_times = row.has_times() || rows[number - 1].has_times();
+            return Some(if has_times { Clash::ByRow(number) } else { Clash::Hidden(number) });
         }
         if end.is_some() && row.has_only_start() {
             let (day, time) = row.local_from(zone);

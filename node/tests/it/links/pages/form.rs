@@ -1,5 +1,6 @@
 //! One form makes one link, and changes it later.
 
+mod claims;
 mod exports;
 mod offers;
 mod submitting;

@@ -41,10 +41,15 @@ impl Form {
     }
 
     /// Sends the form. Each typed value goes into the last field with its name, so those of a row fill the empty row.
+    /// The value `on` ticks a box.
     pub(super) async fn send(&self, browser: &Browser, typed: &[(&str, &str)]) -> Response {
         let mut fields: Vec<_> = self.fields.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         for (name, value) in typed {
-            fields.iter_mut().rfind(|(other, _)| other == name).unwrap().1 = value;
+            match fields.iter_mut().rfind(|(other, _)| other == name) {
+                Some(field) => field.1 = value,
+                None if *value == "on" => fields.push((name, value)),
+                None => panic!("the form has no field {name}"),
+            }
         }
         browser.send(&self.action, &[("sec-fetch-site", "same-origin")], &fields).await
     }
