@@ -2,18 +2,19 @@
 //
 //   <button data-copy="text">                  copies the text
 //   <form data-inline>                         is submitted without loading the page again
-//   <form method="post">                       ignores a second press until the next page is there
+//   <form method="post">                       ignores a second press, and takes no input, until the next page is there
 //   <form data-opens-link>                     does so too, but for 20 seconds at most, because the target may be a download
 //   <form data-busy="text">                    shows the text on the pressed button until the next page is there
 //   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
-//   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, until one is cleared
+//   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, which sends cleared ones as "except"
 //   <div data-refresh id="name">               is loaded again every second
 //   <p data-stale hidden>                      is shown there while the server doesn't answer
 //   <strong data-live="address">               always shows the latest number of clicks from this stream, and #statistics follows
 //   <small data-offline hidden>                is shown while that stream is broken
 //   <div data-time-zone="UTC">                 is loaded again with the browser's time zone, if that is another one
 //   <nav data-zone-cookie="path">              tells the pages below the path the browser's time zone
+//   <nav data-team="id">                       keeps what is loaded again in this team, if another tab switches to another one
 //   <select data-own-zone>                     gets the browser's time zone
 
 // Screen readers say what appears here.
@@ -43,6 +44,13 @@ const load = async (address, options) => {
   const page = await pageOf(response);
   if (response.status === 429 && !page.querySelector("[data-inline]")) throw new Error("too many requests", { cause: 429 });
   return page;
+};
+
+const reload = (address, options) => {
+  const inTeam = new URL(address, location.href);
+  const team = document.querySelector("[data-team]")?.dataset.team;
+  if (team) inTeam.searchParams.set("in_team", team);
+  return load(inTeam, options);
 };
 
 export const pageOf = async (response) => {
@@ -121,14 +129,38 @@ document.addEventListener("submit", ({ target, submitter }) => {
   addEventListener("pagehide", () => submitter.replaceChildren(label), { once: true });
 });
 
+// On a fast line, the next page is there before the second half of a double click, which would then press whatever has
+// moved below the pointer. So that half counts only on the element that got the first.
+let clicked = null;
+const ignoreStrayClick = (event) => {
+  const control = event.target.closest("a, button, input, label, summary");
+  // A label passes its click on to its field.
+  const element = control?.control ?? control;
+  if (event.detail === 1) clicked = element;
+  if (event.detail < 2 || !element || element === clicked) return;
+  event.preventDefault();
+  event.stopImmediatePropagation();
+};
+addEventListener("click", ignoreStrayClick, { capture: true });
+
+// What is typed into a form that was sent would vanish with its page. Returns a function that frees the form again.
+export const freeze = (form) => {
+  const fields = [...form.elements].filter((field) => field.readOnly === false);
+  const setFrozen = (isFrozen) => {
+    for (const field of fields) field.readOnly = isFrozen;
+    form.ariaBusy = isFrozen ? "true" : null;
+  };
+  setFrozen(true);
+  return () => setFrozen(false);
+};
+
 // A second press would act twice, and cancel the first answer, which may have a new API key or a link's only visit.
 // On the window, this runs after the listeners that ask first or send the form themselves.
 addEventListener("submit", (event) => {
   const form = event.target;
   if (event.defaultPrevented || !form.matches("[method=post], [data-opens-link]")) return;
   if (form.hasAttribute("aria-busy")) return event.preventDefault();
-  form.setAttribute("aria-busy", "true");
-  const allow = () => form.removeAttribute("aria-busy");
+  const allow = freeze(form);
   // The page is still there after "Back" or "Stop".
   addEventListener("pagehide", allow, { once: true });
   globalThis.navigation?.addEventListener("navigateerror", allow, { once: true });
@@ -146,7 +178,13 @@ document.addEventListener("change", ({ target }) => {
     for (const box of target.form.elements) if (box.name === target.dataset.tick) box.checked = target.checked;
   }
   const all = [...(target.form?.elements ?? [])].find((box) => box.dataset.tick === target.name);
-  if (all && !target.checked) all.checked = false;
+  if (all?.checked) all.indeterminate = clearedBoxes(all).length > 0;
+});
+
+const clearedBoxes = (all) => [...all.form.elements].filter((box) => box.name === all.dataset.tick && !box.checked);
+document.addEventListener("formdata", ({ target, formData }) => {
+  const all = [...target.elements].find((box) => box.dataset.tick && box.checked);
+  if (all?.indeterminate) for (const box of clearedBoxes(all)) formData.append("except", box.value);
 });
 
 // WebKit keeps pages for its Back button, even after signing out.
@@ -178,7 +216,7 @@ const refresh = async () => {
   // If a form replaces these parts in the meantime, it has the newer ones.
   const parts = document.querySelectorAll("[data-refresh]");
   // The query would repeat the lookup of an ID.
-  const page = await load(location.pathname, { signal: AbortSignal.timeout(8000) }).catch(() => null);
+  const page = await reload(location.pathname, { signal: AbortSignal.timeout(8000) }).catch(() => null);
   if (!page?.querySelector("[data-refresh]")) {
     if (parts.length > 0) status.textContent = document.title = "No answer";
     return document.querySelector("[data-stale]")?.removeAttribute("hidden");
@@ -198,7 +236,7 @@ if (document.querySelector("[data-refresh]")) setTimeout(keepFresh, 1000);
 const loadStatistics = async () => {
   const address = new URL(location.href);
   if (zone && !address.searchParams.get("tz")) address.searchParams.set("tz", zone);
-  const page = await load(address).catch(() => null);
+  const page = await reload(address).catch(() => null);
   for (const part of document.querySelectorAll("#statistics, #since")) update(part, page?.getElementById(part.id) ?? part);
   return Boolean(page?.getElementById("statistics"));
 };

@@ -3,6 +3,7 @@
 mod back;
 mod console;
 mod cors;
+mod fast_and_slow;
 mod forms;
 mod link_campaigns;
 mod link_form;

@@ -27,7 +27,7 @@ use stint_model::values::label::caseless;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::links::lists::MAX_TAGS_IN_USE;
 
-use self::filter::{Filter, Found, MANY};
+use self::filter::{Filter, Found, MANY, MAX_SORTED};
 use self::marks::Marks;
 use super::bin::team_names;
 use super::parts::diversion::Diversion;
@@ -65,6 +65,8 @@ struct LinksPage {
     /// The tags in use, deduplicated ignoring case, and whether the filter has each tag.
     tags: Vec<(String, bool)>,
     has_more_tags: bool,
+    /// Whether the user has chosen "Most clicks", and gets the newest links instead.
+    is_too_long_to_sort: bool,
     /// The short domains that the filter offers. `open_domains` has the choices for a new link.
     domains: Vec<Choice>,
     open_domains: Vec<Choice>,
@@ -121,9 +123,17 @@ pub(super) async fn first_page(api: &Api, session: &Session, zone: &Zone) -> Res
     list(api, session, zone, Filter::default()).await
 }
 
-async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Result<Response, Problem> {
+async fn list(api: &Api, session: &Session, zone: &Zone, mut filter: Filter) -> Result<Response, Problem> {
     let reader = session.permit()?;
-    let found = filter.read(api, &reader, &filter.cursor, PAGE).await?;
+    let sorted = filter.page(api, &reader, PAGE).await?;
+    let is_too_long_to_sort = sorted.is_none();
+    let found = if let Some(found) = sorted {
+        found
+    } else {
+        filter.sort.clear();
+        filter.cursor.clear();
+        filter.read(api, &reader, "", PAGE).await?
+    };
     let teams = if filter.is_for_all() { team_names(api, session).await? } else { HashMap::new() };
     let row = |(link, clicks): &(Link, u64)| {
         Some(Row { team: teams.get(&link.owner).cloned(), ..Row::new(api, &filter, link, *clicks, zone)? })
@@ -135,7 +145,7 @@ async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Resu
         "" => None,
         code => {
             let link = find(api, code, &reader).await?;
-            let existing = (!filter.existed.is_empty()).then(|| Existing::new(api, &link));
+            let existing = (!filter.existed.is_empty()).then(|| Existing::new(api, &link, zone));
             Some(ShortLink { existing, ..ShortLink::new(api, &link, zone).await? })
         }
     };
@@ -145,6 +155,7 @@ async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Resu
         rows: found.links.iter().filter_map(row).collect(),
         count: count(api, &reader, &filter, &found).await?,
         tags: tags.into_values().collect(),
+        is_too_long_to_sort,
         has_more_tags: in_use.len() >= MAX_TAGS_IN_USE,
         domains: domain_choice::for_filter(api, reader.caller, &filter.domain),
         open_domains: domain_choice::for_new_links(api, reader.caller),
@@ -168,7 +179,7 @@ async fn count(api: &Api, reader: &Permit<ReadLinks>, filter: &Filter, shown: &F
         let count = api.lists.count(reader, filter.whose(api, reader), MAX_COUNTED + 1).await?;
         (count.min(MAX_COUNTED.into()), count > MAX_COUNTED.into())
     };
-    let clicked = if filter.is_by_clicks() { " with clicks" } else { "" };
+    let clicked = if filter.has_only_clicked() { " with clicks" } else { "" };
     Ok(format!("{}{}{clicked}", if has_more { "Over " } else { "" }, links(count)))
 }
 
@@ -216,4 +227,8 @@ impl Row {
             marks: Marks::new(content, now, zone),
         })
     }
+}
+
+fn most_sorted() -> String {
+    number(MAX_SORTED as u64)
 }

@@ -37,11 +37,12 @@ async fn sixty_links_go_to_the_bin_come_back_and_change_their_team_with_a_few_cl
     eventually("the ticked link is restored", || async { admin.get("/link-61").await.status == 302 }).await;
     browser.open("/ui/links").await;
     browser.tick("Select all").await;
+    browser.click("//input[@name='code']").await;
     browser.press("Hand over…").await;
-    browser.sees("Hand over 61 links?").await;
+    browser.sees("Hand over 60 links?").await;
     browser.run("document.getElementById('team').value = 'shop'", &[]).await;
     browser.press("Hand over").await;
-    browser.sees("No links yet").await;
-    assert_eq!(shop.get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 61);
+    browser.find("//p[@id='count']/strong[.='1 link']").await;
+    assert_eq!(shop.get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 60);
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

@@ -42,17 +42,31 @@ pub fn search_text(link: &Link, code: &str) -> Option<String> {
 }
 
 /// What to look for in the texts of links. A link is found if its text contains one of these: the words as typed, or in
-/// readable form. Empty if there is nothing to search for.
+/// readable form, also without their quotation marks and with the other apostrophe. Empty if there is nothing to search
+/// for.
 pub fn search_terms(typed: &str) -> Vec<Words> {
-    let mut terms = vec![Words::new(typed, str::to_lowercase), Words::new(typed, readable)];
-    terms.dedup();
-    terms.retain(|Words(words)| words.iter().all(|word| !word.is_empty()));
+    let unquoted = without_quotes(typed);
+    let mut terms = Vec::new();
+    for text in [typed, &unquoted, &unquoted.replace('’', "'"), &unquoted.replace('\'', "’")] {
+        for words in [Words::new(text, str::to_lowercase), Words::new(text, readable)] {
+            if !terms.contains(&words) && words.0.iter().all(|word| !word.is_empty()) {
+                terms.push(words);
+            }
+        }
+    }
     terms
 }
 
 /// Whether a search for this finds only links that have it as a whole name, title or tag.
 pub fn needs_whole_field(typed: &str) -> bool {
-    !typed.trim().is_empty() && is_short(typed.trim())
+    let typed = without_quotes(typed);
+    !typed.is_empty() && is_short(&typed)
+}
+
+fn without_quotes(typed: &str) -> String {
+    const QUOTES: [char; 11] = ['"', '“', '”', '„', '«', '»', '\'', '‘', '’', '「', '」'];
+    let words: Vec<&str> = typed.trim().split(' ').map(|word| word.trim_matches(QUOTES)).collect();
+    words.join(" ").trim().to_owned()
 }
 
 impl Words {

@@ -1,4 +1,4 @@
-//! What can be done with selected links: tag, disable, enable, end, delete, restore and hand over. If some of them
+//! What can be done with selected links: tag, disable, enable, end, delete, restore, erase and hand over. If some of them
 //! can't be changed, the others still are, and the visitor reads which failed and why.
 
 mod ask;
@@ -46,6 +46,9 @@ pub(super) struct ActionForm {
     code: Vec<String>,
     /// Set if the action applies to all links that match the list's filter, instead of the links in `code`.
     all: Option<String>,
+    /// With `all`: the links whose boxes the user has cleared.
+    #[serde(default)]
+    except: Vec<String>,
     /// The codes of the links that the confirmation page has counted, separated by spaces. Others are left alone.
     counted: Option<String>,
     /// Whether some of the counted links have left the list since, so that the page must ask again.
@@ -80,6 +83,8 @@ pub(super) struct ActionForm {
     list: String,
     /// If the form is on a single link's page: the link's name in `/ui/links/{name}`.
     single: Option<String>,
+    /// Set if the form is on the page "Abuse", to which the user then returns.
+    reported: Option<String>,
     /// The link's version when its page was opened, to detect a concurrent change.
     version: Option<i64>,
 }
@@ -94,6 +99,7 @@ enum Action {
     End,
     Delete,
     Restore,
+    Erase,
     HandOver,
 }
 
@@ -143,13 +149,30 @@ pub(super) async fn act(
     Ok(Redirect::to(&format!("{}{end}", form.back(&api))).into_response())
 }
 
+/// Deletes a link for good, unless somebody has restored it.
+async fn erase(api: &Api, session: &Session, code: &str) -> Result<(), Problem> {
+    let by = session.permit::<WriteLinks>()?;
+    let reader = session.permit()?;
+    let erased = match api.links.find_in_bin(code, &reader).await {
+        Ok(Some((link, _))) => api.links.delete(code, Expected::version(link.version), &by).await,
+        Ok(None) => api.links.get(code, &reader).await.and(Err(LinkError::NotInBin)),
+        Err(error) => Err(error),
+    };
+    match erased {
+        // Already erased, by somebody else or because the form was sent twice.
+        Err(LinkError::Deleted) => Ok(()),
+        erased => erased.map_err(|error| refused(error, by.caller)),
+    }
+}
+
 fn ends_action(problem: &Problem) -> bool {
     problem.is_guess() || problem.kind().status().is_server_error()
 }
 
 impl ActionForm {
     fn must_ask(&self, ticked: &HashSet<String>) -> bool {
-        let is_risky = matches!(self.action, Action::Disable | Action::End | Action::Delete | Action::HandOver);
+        let is_risky =
+            matches!(self.action, Action::Disable | Action::End | Action::Delete | Action::Erase | Action::HandOver);
         // Enter on a tick box presses "Add tag", even if no tag was typed.
         let lacks_tag = matches!(self.action, Action::Tag | Action::Untag) && split_tags(&self.tag).is_empty();
         let is_confirmed = self.confirmed.is_some() && (self.all.is_none() || self.counted.is_some());
@@ -168,20 +191,29 @@ impl ActionForm {
             Action::End => ("end", "Set the end of", "changed"),
             Action::Delete => ("delete", "Delete", "deleted"),
             Action::Restore => ("restore", "Restore", "restored"),
+            Action::Erase => ("erase", "Erase", "erased"),
             Action::HandOver => ("hand-over", "Hand over", "handed over"),
         }
+    }
+
+    /// Whether the selected links are in the bin.
+    const fn is_in_bin(&self) -> bool {
+        matches!(self.action, Action::Restore | Action::Erase)
     }
 
     /// The page from which the form came.
     fn back(&self, api: &Api) -> String {
         let base = api.settings.base_path();
+        if self.reported.is_some() {
+            return format!("{base}/ui/abuse");
+        }
         if let Some(page) = &self.single {
             let page: String = form_urlencoded::byte_serialize(page.as_bytes()).collect();
             return format!("{base}/ui/links/{page}/settings");
         }
         // Re-encode the query string, because it comes from the browser and may not be valid in a URL.
         let list = form_urlencoded::parse(self.list.as_bytes());
-        let page = if self.action == Action::Restore { "bin" } else { "links" };
+        let page = if self.is_in_bin() { "bin" } else { "links" };
         format!("{base}/ui/{page}?{}", Serializer::new(String::new()).extend_pairs(list).finish())
     }
 
@@ -232,7 +264,7 @@ impl ActionForm {
             Action::Enable => Adjustment::Enable,
             Action::Disable => Adjustment::Disable(self.disabled().validate()?),
             Action::End => Ending::read(api, self)?.into(),
-            Action::Delete | Action::Restore | Action::HandOver => return Ok(None),
+            Action::Delete | Action::Restore | Action::Erase | Action::HandOver => return Ok(None),
         }))
     }
 
@@ -252,6 +284,7 @@ impl ActionForm {
             }
             (Some(adjustment), _) => api.links.adjust(code, adjustment, self.version, by).await,
             (None, Action::Restore) => api.links.restore(code, by).await.map(drop),
+            (None, Action::Erase) => return erase(api, session, code).await,
             (None, Action::HandOver) => api.links.hand_over(code, &self.team, &session.permit()?).await.map(drop),
             (None, _) => api.links.move_to_bin(code, self.version.map_or(Expected::Any, Expected::version), by).await,
         };

@@ -1,5 +1,7 @@
 //! The filter, order and cursor of the list of links, from the page's query string.
 
+use std::cmp::Reverse;
+
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use serde::Deserialize;
@@ -8,6 +10,7 @@ use stint_api::http::links::wire::parameters::on_domain;
 use stint_api::http::state::Api;
 use stint_model::access::permit::{Permit, ReadLinks, Whose};
 use stint_model::links::link::Link;
+use stint_model::links::ports::link_search::ClickPosition;
 use stint_model::values::label::{MAX_TAGS, spellings};
 use stint_service::links::lists::ListRequest;
 use url::form_urlencoded::Serializer;
@@ -16,6 +19,8 @@ use crate::own_links;
 
 /// The batch size for reading many links: for exports, counts and bulk actions.
 pub(super) const MANY: usize = 1000;
+/// How many matches of a search or a tag can be sorted by their clicks.
+pub(super) const MAX_SORTED: usize = 10_000;
 
 /// Which links to show. An empty field is the same as none.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -66,7 +71,8 @@ impl Filter {
         if self.is_for_all() { Whose::All } else { own_links(api, reader.caller) }
     }
 
-    /// Reads up to `limit` matching links after `cursor`. An empty cursor gives the first page.
+    /// Reads up to `limit` matching links after `cursor`. An empty cursor gives the first page. The matches of a
+    /// search or a tag come by age, whatever the chosen order.
     pub(super) async fn read(
         &self,
         api: &Api,
@@ -75,7 +81,7 @@ impl Filter {
         limit: usize,
     ) -> Result<Found, Problem> {
         let (whose, domain) = (self.whose(api, reader), on_domain(api, Some(&self.domain)).await?);
-        if self.is_by_clicks() {
+        if self.has_only_clicked() {
             let after = position(cursor, |cursor| api.cursors.open_clicks(cursor))?;
             let page = api.lists.list_by_clicks(reader, whose, domain, after, limit).await?;
             let next = page.next.map(|position| api.cursors.seal_clicks(position));
@@ -96,14 +102,55 @@ impl Filter {
         Ok(Found { links, next: page.next.map(|position| api.cursors.seal(position)) })
     }
 
+    /// Reads the page at `cursor`, in the chosen order. `None` if more than [`MAX_SORTED`] links would have to be sorted.
+    ///
+    /// No index has the clicks together with tags or words. So for those, this reads all matches, and keeps the best.
+    pub(super) async fn page(
+        &self,
+        api: &Api,
+        reader: &Permit<ReadLinks>,
+        size: usize,
+    ) -> Result<Option<Found>, Problem> {
+        if !self.is_by_clicks() || self.has_only_clicked() {
+            return self.read(api, reader, &self.cursor, size).await.map(Some);
+        }
+        let rank = |(link, clicks): &(Link, u64)| (clicks.cast_signed(), link.key);
+        let after = position(&self.cursor, |cursor| api.cursors.open_clicks(cursor))?;
+        let mut best = Vec::new();
+        let mut matches = 0;
+        let mut cursor = Some(String::new());
+        while let Some(from) = cursor {
+            let Found { links, next } = self.read(api, reader, &from, MANY).await?;
+            matches += links.len();
+            if matches > MAX_SORTED {
+                return Ok(None);
+            }
+            best.extend(links.into_iter().filter(|it| after.is_none_or(|after| rank(it) < (after.clicks, after.key))));
+            best.sort_by_key(|it| Reverse(rank(it)));
+            best.truncate(size + 1);
+            cursor = next;
+        }
+        let mut next = None;
+        if best.len() > size {
+            best.truncate(size);
+            next = best.last().map(rank).map(|(clicks, key)| api.cursors.seal_clicks(ClickPosition { clicks, key }));
+        }
+        Ok(Some(Found { links: best, next }))
+    }
+
     /// Whether an admin wants to see the links of all owners.
     pub(super) fn is_for_all(&self) -> bool {
         self.owner == "all"
     }
 
-    /// Whether the links with the most clicks come first. What a search finds is always sorted by age.
+    /// Whether the links with the most clicks come first.
     pub(super) fn is_by_clicks(&self) -> bool {
-        self.sort == "clicks" && self.q.trim().is_empty() && self.tag.is_empty()
+        self.sort == "clicks"
+    }
+
+    /// Whether the list comes from the index of clicks, which lacks the links that have none.
+    pub(super) fn has_only_clicked(&self) -> bool {
+        self.is_by_clicks() && self.q.trim().is_empty() && self.tag.is_empty()
     }
 
     /// Whether a search text, tag or domain is set.

@@ -23,7 +23,7 @@ pub enum Adjustment {
     Enable,
     /// A link that is disabled already keeps its reason, unless the new value has a reason or is a legal block.
     Disable(Disabled),
-    /// Sets or removes the expiry, and the address for afterwards.
+    /// Sets or removes the expiry. Without an address for afterwards, the link keeps its own.
     End {
         expires_at: Option<UnixMs>,
         expired_url: Option<TargetUrl>,
@@ -77,7 +77,8 @@ impl Adjustment {
             }
             Self::Disable(_) => {}
             Self::End { expires_at, expired_url } => {
-                (change.expires_at, change.expired_url) = (Some(*expires_at), Some(expired_url.clone()));
+                change.expires_at = Some(*expires_at);
+                change.expired_url = expired_url.clone().map(Some);
             }
         }
         Ok(change)

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
-use crate::support::{Browser, TestNode};
+use crate::support::{Browser, TestNode, assert_says};
 
 async fn count(browser: &Browser, query: &str) -> String {
     between(&browser.open(&format!("/ui/links?{query}")).await, "id=\"count\"><strong>", '<').to_owned()
@@ -144,4 +144,76 @@ async fn a_search_that_is_too_short_says_so() {
         assert!(page.text().contains("Nothing found"));
         assert_eq!(page.text().contains("must match a whole name"), is_explained);
     }
+}
+
+#[tokio::test]
+async fn an_end_without_an_address_keeps_each_links_own() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    shop.create(&json!({ "url": "https://a.example/", "alias": "sale", "expired_url": "https://b.example/" })).await;
+    let form = [("do", "end"), ("code", "sale"), ("confirmed", "yes"), ("expires_at", "2080-01-31"), ("zone", "UTC")];
+    assert_eq!(browser.submit("/ui/links", &form).await.status, 303);
+    let link = shop.get("/api/v1/links/sale").await.json();
+    assert_eq!(link["expires_at"], "2080-01-31T23:59:59.999Z");
+    assert_eq!(link["expired_url"], "https://b.example/");
+}
+
+#[tokio::test]
+async fn the_matches_of_a_tag_or_a_search_are_sorted_by_clicks_and_the_table_has_what_the_list_counts() {
+    let node = TestNode::start().await;
+    let browser = Browser::signed_in(&node.client(), &node.key).await;
+    let link = |n: usize| {
+        let clicks = if n == 59 { 0 } else { 100 - n };
+        json!({ "url": "https://example.com/", "alias": format!("link-{n}"), "tags": ["sale"], "restore": { "clicks": clicks } })
+    };
+    assert_eq!(node.client().post("/api/v1/links/bulk", &(0..60).map(link).collect()).await.status, 200);
+    for filter in ["tag=sale", "q=link-"] {
+        let mut numbers: Vec<usize> = Vec::new();
+        let mut address = Some(format!("/ui/links?{filter}&sort=clicks"));
+        while let Some(path) = address {
+            let page = browser.open(&path).await;
+            let names = page.text().split("aria-label=\"Select ").skip(1).map(|rest| rest.split('"').next().unwrap());
+            numbers.extend(names.map(|name| name.rsplit('-').next().unwrap().parse::<usize>().unwrap()));
+            address = crate::support::addresses(&page).into_iter().find(|address| address.contains("cursor="));
+        }
+        assert_eq!(numbers, (0..60).collect::<Vec<_>>(), "{filter}");
+    }
+    assert_eq!(count(&browser, "sort=clicks").await, "59 links with clicks");
+    assert_eq!(browser.open("/ui/links.csv?sort=clicks").await.text().lines().count(), 1 + 59);
+}
+
+#[tokio::test]
+async fn all_links_but_one_go_to_the_bin_and_only_those_that_are_still_there_are_erased() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    let link = |n: usize| json!({ "url": "https://example.com/", "alias": format!("link-{n}") });
+    assert_eq!(shop.post("/api/v1/links/bulk", &(0..60).map(link).collect()).await.status, 200);
+    for (action, spared, asks) in [("delete", "link-0", "Delete 59 links?"), ("erase", "link-1", "Erase 58 links?")] {
+        let question = browser.submit("/ui/selection", &[("do", action), ("all", "yes"), ("except", spared)]).await;
+        assert_says(&question, &[asks]);
+        let counted = between(&question, "name=\"counted\" value=\"", '"');
+        let confirmed = [("do", action), ("all", "yes"), ("confirmed", "yes"), ("counted", counted)];
+        assert_eq!(browser.submit("/ui/selection", &confirmed).await.status, 303);
+    }
+    assert_eq!(shop.get("/api/v1/bin").await.json()["entries"].as_array().unwrap().len(), 1);
+    let live = browser.submit("/ui/selection", &[("do", "erase"), ("code", "link-0"), ("confirmed", "yes")]).await;
+    assert_says(&live, &["1 link wasn’t erased"]);
+    assert_eq!(shop.get("/link-0").await.status, 302);
+}
+
+#[tokio::test]
+async fn a_search_finds_words_in_quotes_and_with_either_apostrophe() {
+    on_both_databases(async |admin| {
+        let (browser, shop) = Browser::of_shop(&admin).await;
+        for title in ["O’Neill’s pub", "O'Neill's shop"] {
+            shop.create(&json!({ "url": "https://example.com/", "title": title })).await;
+        }
+        for (typed, found) in
+            [("neill's", "2 links"), ("neill’s", "2 links"), ("\"neill's pub\"", "1 link"), ("“shop”", "1 link")]
+        {
+            let query = url::form_urlencoded::Serializer::new(String::new()).append_pair("q", typed).finish();
+            assert_eq!(count(&browser, &query).await, found, "{typed}");
+        }
+    })
+    .await;
 }

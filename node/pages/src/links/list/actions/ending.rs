@@ -5,13 +5,14 @@ use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::parse_optional;
 use stint_api::http::site::zone::Zone;
 use stint_api::http::state::Api;
+use stint_model::links::campaign::with_campaign;
 use stint_model::links::link::LinkContent;
 use stint_model::links::target_url::TargetUrl;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::links::manage::Adjustment;
 
 use super::ActionForm;
-use crate::links::form::{read_end, unwrapped, with_campaign};
+use crate::links::form::{read_end, unwrapped};
 
 pub(super) struct Ending {
     pub(super) expires_at: Option<UnixMs>,

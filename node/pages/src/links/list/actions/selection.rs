@@ -10,6 +10,7 @@ use stint_api::http::links::find_link::find;
 use stint_api::http::state::Api;
 use stint_api::problem::links::refused;
 use stint_model::access::permit::Whose;
+use stint_model::links::link::Link;
 use stint_model::values::timestamp::UnixMs;
 use stint_service::links::manage::may_restore;
 
@@ -52,14 +53,15 @@ impl ActionForm {
     /// For a restore, also returns the most recent bulk deletion, unless that covers the whole selection.
     pub(super) async fn select_all(&mut self, api: &Api, session: &Session) -> Result<Option<LastDeletion>, Problem> {
         let filter = Filter::parse(&self.list)?;
-        if self.action == Action::Restore {
+        if self.is_in_bin() {
             return self.select_in_bin(api, session, &filter).await;
         }
         let (reader, counted) = (session.permit()?, Counted::new(self.counted.as_deref()));
         let (mut codes, mut cursor) = (IndexSet::new(), Some(String::new()));
         while let Some(from) = cursor {
             let found = filter.read(api, &reader, &from, MANY).await?;
-            let matching = found.links.iter().map(|(link, _)| api.code_of(link.key, None));
+            let matching = found.links.iter().filter(|(link, _)| !self.leaves_out(api, link));
+            let matching = matching.map(|(link, _)| api.code_of(link.key, None));
             codes.extend(matching.filter(|code| counted.includes(code)));
             if codes.len() > MAX_SELECTED {
                 let most = number(MAX_SELECTED as u64);
@@ -70,6 +72,11 @@ impl ActionForm {
         }
         self.code = codes.into_iter().collect();
         Ok(None)
+    }
+
+    fn leaves_out(&self, api: &Api, link: &Link) -> bool {
+        !self.except.is_empty()
+            && [api.code_of(link.key, None), api.path_name(link)].iter().any(|name| self.except.contains(name))
     }
 
     /// Selects the restorable links in the bin. The bin has no filters, so above [`MAX_SELECTED`] this takes the most
@@ -89,7 +96,8 @@ impl ActionForm {
             let page = api.links.list_bin(&reader, whose, after, MANY).await?;
             for (link, binned) in page.links {
                 let code = api.code_of(link.key, None);
-                if binned.deleted_at.get() >= since && may_restore(&link, reader.caller) && counted.includes(&code) {
+                let is_selected = counted.includes(&code) && !self.leaves_out(api, &link);
+                if is_selected && binned.deleted_at.get() >= since && may_restore(&link, reader.caller) {
                     found.push((code, binned.deleted_at, binned.deleted_by));
                 }
             }
@@ -101,6 +109,9 @@ impl ActionForm {
         }
         found.truncate(MAX_SELECTED);
         self.code = found.iter().map(|(code, ..)| code.clone()).collect();
+        if self.action == Action::Erase {
+            return Ok(None);
+        }
         let mut deletions =
             found.chunk_by(|(_, later, by), (_, at, other)| by == other && later.get() - at.get() < TOGETHER);
         let last = deletions.next().filter(|last| last.len() < found.len()).unwrap_or_default();
