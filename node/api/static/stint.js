@@ -137,7 +137,7 @@ const ignoreStrayClick = (event) => {
   // A label passes its click on to its field.
   const element = control?.control ?? control;
   if (event.detail === 1) clicked = element;
-  if (event.detail < 2 || !element || element === clicked) return;
+  if (event.detail !== 2 || !element || element === clicked) return;
   event.preventDefault();
   event.stopImmediatePropagation();
 };
@@ -178,7 +178,10 @@ document.addEventListener("change", ({ target }) => {
     for (const box of target.form.elements) if (box.name === target.dataset.tick) box.checked = target.checked;
   }
   const all = [...(target.form?.elements ?? [])].find((box) => box.dataset.tick === target.name);
-  if (all?.checked) all.indeterminate = clearedBoxes(all).length > 0;
+  if (!all?.checked) return;
+  // With no box ticked, nobody would expect the links on other pages to be selected.
+  all.checked = [...target.form.elements].some((box) => box.name === target.name && box.checked);
+  all.indeterminate = all.checked && clearedBoxes(all).length > 0;
 });
 
 const clearedBoxes = (all) => [...all.form.elements].filter((box) => box.name === all.dataset.tick && !box.checked);

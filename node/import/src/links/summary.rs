@@ -69,6 +69,9 @@ pub struct Summary {
     unlisted: u64,
     #[serde(default)]
     pub links: LinkCounts,
+    /// How many links keep what has changed since the table was saved, although their cells were edited.
+    #[serde(default)]
+    contested: u64,
     #[serde(skip)]
     is_update: bool,
     /// The short URLs of links that were counted for a row that points at them, until their own rows come.
@@ -158,6 +161,7 @@ impl Summary {
 
     /// Counts the links of a row of an update. A link counts once, even if other rows point at it.
     fn count_links(&mut self, row: &Row, effects: &[Effect], is_repeat: bool) {
+        self.contested += effects.iter().filter(|effect| !effect.change.contested.is_empty()).count() as u64;
         let LinkCounts { new, changed, returned, unchanged } = &mut self.links;
         for Effect { kind, short_url, .. } in effects {
             let count = match kind {
@@ -322,6 +326,13 @@ impl Summary {
             lines.push(format!("{} more links aren't listed; the file of --results has them all", self.unlisted));
         }
         lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
+        if self.contested > 0 {
+            lines.push(format!(
+                "links with edited cells that don't count, because they have changed since the table was saved: {}. \
+                 Edit a fresh table, or add --overwrite",
+                self.contested
+            ));
+        }
         if self.is_update {
             let LinkCounts { new, changed, returned, unchanged } = self.links;
             let refused = self.refused - self.incomplete;

@@ -58,7 +58,7 @@ struct AbusePage {
 #[template(path = "abuse_block.html")]
 struct BlockPage {
     layout: Layout,
-    host: String,
+    domain: DomainRow,
 }
 
 /// A link with its reports.
@@ -70,7 +70,7 @@ struct ReportRow {
     /// The short URL without its scheme.
     short: String,
     targets: Vec<String>,
-    /// The hosts of the targets.
+    /// The hosts of the targets, unless they are in the list of blocked ones.
     hosts: IndexSet<String>,
     inactive_reason: Option<&'static str>,
     can_be_disabled: bool,
@@ -131,7 +131,9 @@ async fn act(
         }
         (Action::Ask, Ok(pattern)) => {
             let layout = Layout::new(&api, Some(&session), Section::Abuse);
-            return Ok(page(StatusCode::OK, &BlockPage { layout, host: pattern.as_str().to_owned() }));
+            let block = DomainEntry { pattern, is_allowed: false };
+            let domain = DomainRow::new(&api, &block, &api.domains.list(admin).await?);
+            return Ok(page(StatusCode::OK, &BlockPage { layout, domain }));
         }
         (Action::Remove, Ok(pattern)) => api.domains.remove(admin, &pattern).await.map(drop)?,
         (action, Ok(pattern)) => {
@@ -164,6 +166,9 @@ impl AbusePage {
         }
         let domains = api.domains.list(admin).await?;
         let entries = api.audit.list(admin, i64::MAX, SHOWN).await?;
+        for row in reports.values_mut() {
+            row.hosts.retain(|host| domains.iter().all(|entry| entry.is_allowed || entry.pattern.as_str() != host));
+        }
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::Abuse),
             reports: reports.into_values().collect(),

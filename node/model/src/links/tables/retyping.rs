@@ -13,6 +13,16 @@ const MONTH_NAMES: &str = "\
     janeiro fevereiro março maio junho julho setembro outubro novembro dezembro \
     januari februari maart mrt mei augustus \
     styczeń luty marzec kwiecień maj czerwiec lipiec sierpień wrzesień październik listopad grudzień";
+/// The days of the week in the same languages.
+const DAY_NAMES: &str = "\
+    monday tuesday wednesday thursday friday saturday sunday \
+    montag dienstag mittwoch donnerstag freitag samstag sonntag \
+    lundi mardi mercredi jeudi vendredi samedi dimanche \
+    lunes martes miércoles jueves viernes sábado domingo \
+    lunedì martedì mercoledì giovedì venerdì sabato domenica \
+    segunda terça quarta quinta sexta feira \
+    maandag dinsdag woensdag donderdag vrijdag zaterdag zondag \
+    poniedziałek wtorek środa czwartek piątek sobota niedziela";
 /// The other words in numbers, times, dates and amounts of money.
 const NOTATIONS: &str = "e t z a p am pm de 年 月 日 時 时 分 秒 년 월 일 r kr zł chf";
 const TRUTH_VALUES: &str = "true false wahr falsch vrai faux verdadero falso vero verdadeiro waar onwaar prawda fałsz";
@@ -23,9 +33,10 @@ pub(super) fn looks_like_value(text: &str) -> bool {
     if !text.contains(char::is_numeric) {
         return TRUTH_VALUES.split(' ').any(|word| word == text);
     }
-    let is_month = |word: &str| word.chars().count() >= 3 && MONTH_NAMES.split(' ').any(|name| name.starts_with(word));
+    let names = || MONTH_NAMES.split(' ').chain(DAY_NAMES.split(' '));
+    let is_name = |word: &str| word.chars().count() >= 3 && names().any(|name| name.starts_with(word));
     let mut words = text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty());
-    words.all(|word| is_month(word) || NOTATIONS.split(' ').any(|known| known == word))
+    words.all(|word| is_name(word) || NOTATIONS.split(' ').any(|known| known == word))
 }
 
 /// Whether a spreadsheet, in some locale, can read the cell `typed` as a number, a date or a truth value, and save that

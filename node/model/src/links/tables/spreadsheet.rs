@@ -81,7 +81,7 @@ mod tests {
     fn text_that_looks_like_a_value_gets_a_quote_and_loses_it_again() {
         let values =
             "007|50%|1,5|(3)|$5|12E3|1/2|March 2027|5 Mar|3. März|mars 2027|2027年3月|9:30 PM|TRUE|wahr|'007|-1";
-        for text in values.split('|') {
+        for text in values.split('|').chain(["Monday, March 1, 2027"]) {
             assert_eq!(safe_text(text), format!("'{text}"));
             assert_eq!(unquote(&safe_text(text)), text);
         }

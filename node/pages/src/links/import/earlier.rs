@@ -35,7 +35,9 @@ pub(super) async fn recall(
             reading.recalled.insert(at);
             let code = api.code(link);
             if let Some(change) = change_since(api, link, request) {
-                *outcome = Some(refuse(format!("it was imported before as `{code}`, but that link {change}")));
+                *outcome = Some(refuse(format!(
+                    "it was imported before as `{code}`, but that link {change}; for a new link, give the row a name"
+                )));
             } else {
                 let short_url = api.short_url(link.domain(), &code);
                 *outcome = Some(row.outcome(Answer { status: 200, code, short_url, ..Answer::default() }));

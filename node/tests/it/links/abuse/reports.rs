@@ -119,6 +119,8 @@ async fn a_block_below_an_allowed_domain_says_that_it_has_no_effect() {
     ] {
         assert_eq!(operator.submit("/ui/abuse", &[("do", action), ("subject", pattern)]).await.status, 303);
     }
+    let question = operator.submit("/ui/abuse", &[("do", "ask"), ("subject", "app.partner.example")]).await;
+    assert_says(&question, &["no effect while .partner.example allows"]);
     let page = operator.open("/ui/abuse").await;
     assert_eq!(page.text().matches("no effect, because .partner.example allows it").count(), 2, "{page:?}");
     assert_eq!(page.text().matches("no effect").count(), 2, "{page:?}");

@@ -153,6 +153,10 @@ async fn a_copied_row_counts_whole_and_a_table_without_the_column_goes_back() {
     let said = update(&node, &table, &[], &["--dry-run"]).await;
     assert!(said.contains("kept: the newer `title` stays") && said.contains("kept: the link stays deleted"), "{said}");
     assert!(said.contains("0 new, 0 changed"), "{said}");
+    let mut late = table.clone();
+    "Mine".clone_into(cell(&mut late, "one", "title"));
+    let said = update(&node, &late, &[], &[]).await;
+    assert!(said.contains("since the table was saved: 1. Edit a fresh table, or add --overwrite"), "{said}");
 
     let one = table.iter().find(|row| row[0].ends_with("/one")).unwrap();
     let copy = |name: &str| [vec![one[0].replace("/one", name)], one[1..].to_vec()].concat();

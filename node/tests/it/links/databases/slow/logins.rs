@@ -25,7 +25,7 @@ async fn a_node_recovers_from_one_stall_while_logins_are_slow() {
     delay_logins(&fleet.primary, 3);
 
     fleet.primary.pause();
-    let is_replaced = || async { fleet.nodes[0].log().contains("connections to the primary don't answer") };
+    let is_replaced = || async { fleet.nodes[0].whole_log().await.contains("connections to the primary don't answer") };
     eventually("the node replaces its pool", is_replaced).await;
     fleet.primary.resume();
     eventually("links can be created again", || creates_succeed(&client)).await;
