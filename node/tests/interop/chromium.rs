@@ -177,8 +177,11 @@ impl Chromium {
         let console = self.log("browser").await;
         let problems = console.iter().filter(|entry| entry["level"] == "SEVERE" || entry["level"] == "WARNING");
         let problems = problems.map(|entry| entry["message"].to_string());
-        let is_expected =
-            |problem: &String| expected.iter().any(|path| problem.contains(&format!("{path} - Failed to load")));
+        let is_expected = |problem: &String| {
+            let Some((address, _)) = problem.split_once(" - Failed to load") else { return false };
+            let without_query = address.split('?').next().unwrap_or(address);
+            expected.iter().any(|path| address.ends_with(path) || without_query.ends_with(path))
+        };
         let requests = self.log("performance").await.into_iter().filter_map(|entry| {
             let event: Value = serde_json::from_str(entry["message"].as_str()?).ok()?;
             let url = event["message"]["params"]["request"]["url"].as_str()?.to_owned();

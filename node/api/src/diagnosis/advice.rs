@@ -452,6 +452,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn failures_that_may_be_over_say_when_the_last_one_was() {
+        let fact = |seconds| {
+            let failing = Failing {
+                purpose: stint_telemetry::failing::Purpose::Ids,
+                name: "POST /api/v1/ids".to_owned(),
+                failures: 3,
+                attempts: 3,
+                last_error: "no leader".to_owned(),
+                last_kind: FailureKind::Error,
+                since_last: Duration::from_secs(seconds),
+            };
+            Advice::about(&Finding::RequestsFail(vec![failing])).fact
+        };
+        assert_eq!(fact(0), "requests fail for POST /api/v1/ids (3 of 3)");
+        assert_eq!(fact(40), "requests fail for POST /api/v1/ids (3 of 3); the last failure was 40 seconds ago");
+    }
+
+    #[test]
     fn every_section_that_is_named_here_is_in_the_runbook() {
         let runbook = std::fs::read_to_string("../../docs/runbook.md").unwrap();
         let runbook = runbook.to_lowercase().replace(' ', "-").replace('`', "");

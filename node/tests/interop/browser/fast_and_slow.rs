@@ -47,7 +47,7 @@ async fn the_second_half_of_a_double_click_does_nothing_on_the_next_page() {
 async fn nothing_can_be_typed_into_a_form_while_it_is_saved() {
     const SAVE: &str = "const title = document.getElementById('title');
         title.form.requestSubmit();
-        return title.readOnly";
+        return new Promise((done) => new MutationObserver(() => done(title.readOnly)).observe(title, { attributes: true }))";
     let node = TestNode::start().await;
     node.client().create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
     let browser = Chromium::start(&node.node.public_url).await;

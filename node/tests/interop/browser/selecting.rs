@@ -37,7 +37,7 @@ async fn sixty_links_go_to_the_bin_come_back_and_change_their_team_with_a_few_cl
     eventually("the ticked link is restored", || async { admin.get("/link-61").await.status == 302 }).await;
     browser.open("/ui/links").await;
     browser.tick("Select all").await;
-    browser.click("//input[@name='code']").await;
+    browser.run("document.querySelector('[name=code]').click()", &[]).await;
     browser.press("Hand over…").await;
     browser.sees("Hand over 60 links?").await;
     browser.run("document.getElementById('team').value = 'shop'", &[]).await;

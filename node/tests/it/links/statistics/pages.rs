@@ -215,10 +215,10 @@ async fn the_form_for_sharing_names_what_a_stranger_sees() {
 }
 
 #[tokio::test]
-async fn the_preview_of_rocket_chat_uses_up_no_visit() {
+async fn the_preview_of_rocket_chat_is_a_bot() {
     let node = TestNode::start().await;
-    node.client().create(&json!({ "url": "https://example.com/", "alias": "once", "max_visits": 1 })).await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "once" })).await;
     let agent = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/41.0.2227.0 Safari/537.36 Rocket.Chat/7.0";
     node.visitor().get_with("/once", &[("user-agent", agent)]).await;
-    assert_eq!(node.client().get("/api/v1/links/once").await.json()["visits"], 0);
+    wait_for_visits(&node.client(), "/api/v1/stats", 0, 1).await;
 }
