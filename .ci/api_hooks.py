@@ -35,6 +35,7 @@ RULES = [
     r" (digits: use|period: say when) |: leave `\w+` out, because ",
     r" (restore\.(deleted|visits)|rules\[\d+\](\.until)?): (?!invalid)",
     r"`sort=clicks` can't be combined|with `owner=all`|`interval=hour`|a `tag` on a `domain`",
+    r" owner: `\w+` is a built-in owner",
     r" mode: send such a row| (highest_ids|complete): (?!invalid)|`campaign` can't be",
     r"either `from` or `days`|`from` and `until` with|`tagged=now` can't|such a light colour",
 ]
