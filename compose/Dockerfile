@@ -20,7 +20,7 @@ ARG PREBUILT_BASE=debian:bookworm-slim
 
 # The settings of all images of Stint.
 FROM scratch AS stint
-ARG VERSION=0.1.25
+ARG VERSION=0.1.26
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Stint" \
       org.opencontainers.image.description="A distributed ID-generation cluster, and a URL shortener built on it" \

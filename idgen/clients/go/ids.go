@@ -39,7 +39,7 @@ import (
 	"weak"
 )
 
-const version = "0.1.25"
+const version = "0.1.26"
 
 const (
 	digits = "0123456789abcdefghjkmnpqrstvwxyz" // Crockford's Base32: no i, l, o and u

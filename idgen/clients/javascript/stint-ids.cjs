@@ -17,7 +17,7 @@ const https = require('node:https');
 const { setImmediate } = require('node:timers/promises');
 const { createSecureContext } = require('node:tls');
 
-const VERSION = '0.1.25';
+const VERSION = '0.1.26';
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const REFUSALS = 16;

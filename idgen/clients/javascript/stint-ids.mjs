@@ -15,7 +15,7 @@ import https from 'node:https';
 import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 
-const VERSION = '0.1.25';
+const VERSION = '0.1.26';
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const REFUSALS = 16;

@@ -33,7 +33,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, NoReturn, Self, TypedDict, Unpack
 
-_VERSION = "0.1.25"
+_VERSION = "0.1.26"
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
 # One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 _REFUSALS = 16
